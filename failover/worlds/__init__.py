@@ -10,13 +10,17 @@ neither: all that it knows about a program is a `Model`.
     new_working_copy(codec, observer)     for a host that calls the game's code, as a room does
     LiveWorld(codec, observer)            for a server that changes its objects by itself
 
-A `World` is the game's state, together with the globals and class attributes that `stored` names. A `SavedWorld`
-is its encoding, together with what a reader must know about the writer. Other packages import only the names in
-`__all__`, `declarations`, `failures`, and `annotated`, which also converts their moves and messages.
+A game lists its modules and classes in `state_types` (`Model.entries`), together with the declarations `adapter`,
+`transient`, `stored`, `static` and `room_clock`. Its `World` is its state, and the globals and class attributes
+that `stored` names. The caller keeps a world's bytes in a `SavedWorld`, along with some facts about the codec that
+wrote them. Whatever cannot be stored or restored raises `Mismatch`.
+
+Other packages import only the names in `__all__`, `declarations`, `failures`, and `annotated`, which also converts
+their moves and messages.
 
 There are two codecs. Without `state_types`, `AnnotatedCodec` follows the state's type annotation, and stores a
-tree of plain data. With them, `GraphCodec` stores the game's own objects, with their identities and cycles. The
-rest of this comment is about the second.
+tree of plain data. With them, even if the list is empty, `GraphCodec` stores the game's own objects, with their
+identities and cycles. The rest of this comment is about the second.
 
 # Storing
 
@@ -29,7 +33,7 @@ The writer walks the world breadth-first, and emits one row of values for each o
 with the code of its form, which is its class and the names of its attributes. Three things get no ordinary row:
 
 - A constant, such as an enum member or `CARDS[3]`, is stored by name, so that `is` still works after loading.
-- A `transient` attribute, such as an image, is left out.
+- The value of a `transient` attribute, such as an image, is left out.
 - A `static` part, such as a map, goes into a separate section, which is encoded again only after it has changed.
 
 The writer reuses the previous encoding's codes (`Numbering`), so a small change to the world changes few bytes,
@@ -40,9 +44,10 @@ and the caller can send a delta. It stops at the first problem, and a slower wal
 The reader looks up each form in the catalog, creates the objects empty, and links them. It fills sets and dicts
 last, because hashing a key can need complete objects. Finally, it rebuilds the transient attributes.
 
-The reading program may differ from the writing one. Equal shapes show that it does not. Otherwise, attributes are
-matched by name, and a `Resolver` finds the constants. The caller of a new host then restores or migrates the world
-and captures it again, so a `WorkingCopy` and a `LiveWorld` see only bytes of their own shape.
+The reading program may differ from the writing one. A codec's shape is a digest of its classes, constants and
+variable names, but not of their code. If the shapes differ, attributes are matched by name, and a `Resolver` finds
+the constants. A new host first calls `migrate` for an earlier version or `restore` for another shape, and then
+`capture`. A `WorkingCopy` and a `LiveWorld` thus see only bytes of their own shape.
 
 # Invariants
 
@@ -58,13 +63,15 @@ and captures it again, so a `WorkingCopy` and a `LiveWorld` see only bytes of th
 2. What is written can be read. Otherwise, one move would end the game at the next host migration. If the writer
    cannot be sure, as with an adapter or a custom `__hash__`, the host reads the bytes back before it returns them.
 
-3. Bytes are untrusted. Reading them imports nothing, calls no constructor, and has limits on size, depth and time.
-   Of the game's code, only adapters, `rebuild` functions and the keys' `__hash__` and `__eq__` run.
+3. Bytes are untrusted. Reading them imports nothing, and has limits on size, depth and time. Of the game's code,
+   it runs only adapters and the keys' `__hash__` and `__eq__`. Afterward, `rebuild` functions and the setters of
+   their attributes run without a time limit.
 
 4. Released bytes keep their meaning. That covers `format.py`, the name and items of each `TypeCodec`, and the
    record of constants. If an edit makes a save ambiguous, it is refused and left unchanged.
 
-5. Each reader has its own objects. Only constants are shared, and a call that changes one in the world fails.
+5. One reader's changes to its objects never reach another; `static/cache.py` explains when two can share some.
+   Constants belong to the whole process, so `constants/guard.py` fails a call that changes one in the world.
 
 6. State outside the world is reported. A counter on a class works until the host changes, so nothing would fail
    while the author is watching. The checks look for such state. They never change what is stored.
@@ -94,7 +101,7 @@ Each part imports only those above it:
     checks/              the observers; nothing above imports them
 
 To store another type, add a `TypeCodec` as `catalog/__init__.py` describes. To warn of another mistake, see
-`checks/__init__.py`.
+`checks/__init__.py`. For another way of storing a whole world, see `codec.py`.
 """
 
 from failover.worlds.annotated_codec import SharingWarnings

@@ -1,4 +1,8 @@
-"""The interface that both ways of storing a world share."""
+"""The interface that both ways of storing a world share.
+
+A third way needs a subclass, a branch in each of `new_codec` and `new_working_copy`, and bytes that the others
+can recognize; see `is_object_graph`. `LiveWorld` and the checks work only with a `GraphCodec`.
+"""
 
 from __future__ import annotations
 

@@ -301,7 +301,12 @@ def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:
 
 
 def new_codec(model: Model, *, is_test: bool = False, is_legacy: bool = False) -> WorldCodec:
-    """Return a model's codec. Raises UsageError. `GraphCodec` and `AnnotatedCodec` each explain one flag."""
+    """Return a model's codec. Raises UsageError.
+
+    Args:
+        is_test: Whether to imitate a host migration after every call; see `GraphCodec`.
+        is_legacy: Whether to return the annotated codec of failover 0.2.0, even if the model has entries.
+    """
     if model.entries is None:
         return AnnotatedCodec(model, is_legacy=is_legacy)
     if is_legacy:

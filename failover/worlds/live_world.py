@@ -24,6 +24,9 @@ class LiveWorld:
 
     Unlike a `WorkingCopy`, it can undo nothing: after a failed `capture`, the program still has the objects that
     caused it. Only one thread at a time may use it.
+
+    The model needs `entries` and `is_live`. Call `restore` on becoming the host, and `capture` only while no other
+    thread is changing the state.
     """
 
     def __init__(self, codec: WorldCodec, observer: Observer) -> None:

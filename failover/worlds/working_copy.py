@@ -29,7 +29,8 @@ class WorkingCopy(Protocol):
     """Runs the game's code as a transaction: a call either returns new bytes, or raises and has no effect.
 
     The caller keeps the bytes and passes them to each call, so it can also undo a call by passing earlier ones.
-    They must have this program's shape. Only one thread may use a working copy.
+    They must have this program's shape. Any but the very object that the last call returned cause a reload. Only
+    one thread may use a working copy.
     """
 
     def create(self, setup: Callable[[], object]) -> bytes:
@@ -142,6 +143,7 @@ class _GraphCopy:
         objects = written.all_objects
         holds_globals = codec.global_objects.check(objects)
         if codec.is_test or holds_globals:
+            # A restored copy imitates a host migration, and keeps later calls from changing the globals.
             has_new_static = self._has_new_static(written, before.data)
             if codec.is_test and has_new_static:
                 codec.check_static(world, written)

@@ -35,7 +35,7 @@ _QUALIFIERS = ("Annotated", "Final", "ReadOnly", "Required", "NotRequired")
 
 
 class Mismatch(UsageError):
-    """A value does not match its annotation, or an annotation is not supported. The message names the field."""
+    """A value cannot be stored or restored, or an annotation is not supported. The message names the field."""
 
     def __init__(self, problem: str, path: str = "", *, is_about_objects: bool = False) -> None:
         super().__init__(f"{path} {problem}")

@@ -15,4 +15,7 @@
 A codec for another library's type goes in `foreign.py`, and usually takes one call of `value_codec`. Add it to
 `_OPTIONAL`, so that the library is never imported for its sake. Its `make` receives untrusted values, and its name
 and items become part of the stored format. Earlier releases refuse a world that holds the new type.
+
+Such a codec also renames its type, so a save that holds the type through a game's own adapter would no longer
+load. If released games may have such an adapter, add the codec to `handles.py` instead, where it is a fallback.
 """

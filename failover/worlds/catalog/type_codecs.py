@@ -45,7 +45,7 @@ class TypeCodec:
 
 
 def value_codec(name: str, cls: Any, items: Callable[[Any], Sequence[Any]], make: Callable[..., Any]) -> TypeCodec:
-    """Return the codec of a type that `make` builds from atoms."""
+    """Return the codec of a type whose items are all atoms, and which `make(*items)` builds. See `exactly`."""
     return TypeCodec(
         name, cls, items, make=lambda _, atoms: make(*atoms), takes_objects=False, has_subclasses=False
     )

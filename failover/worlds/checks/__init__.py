@@ -2,7 +2,7 @@
 
 The checks cost more than a running game can spare, so there are three sets of them, all in `observers.py`:
 
-    BasicChecks     in every game                only `skipped.py`; it logs a warning
+    BasicChecks     in ordinary play             only `skipped.py`; it logs a warning
     SampledChecks   under `failover try`         all checks, on some of the calls or saves; they log warnings
     StrictChecks    in LocalRoom and simulate    all checks, on every call; a certain loss is an error
 
@@ -16,5 +16,6 @@ The checks cost more than a running game can spare, so there are three sets of t
 
 A new check gets a module here, and reports through `Notices`. If it only inspects the encoded objects, call it
 from `_WorldChecks.inspect`, which both of the larger sets use. It must change nothing, and must only warn, because
-released programs have to keep working.
+released programs have to keep working. `Written.all_objects` lacks numbers, strings and unchanged static parts;
+`values_in_untrusted` returns all stored values. A game without `state_types` gets no checks.
 """
