@@ -70,6 +70,13 @@ class Summary:
     """The `key_of` every code and ticket that is known to have led to the room."""
     was_refused: bool = False
     """Whether another copy of the game, which may have the same code, has had no seat for this player."""
+    constants: str = ""
+    """The `WorldCodec.constants_digest` with which the room last connected.
+
+    The storage file describes only the host's constants, which can differ from this computer's without any edit.
+    """
+    had_other_constants: bool = False
+    """Whether `constants` has ever changed, so that it may not apply to the room's archives."""
 
     @property
     def identifies_room(self) -> bool:
@@ -125,7 +132,11 @@ def _played_archives(folder: Path) -> list[Archive]:
 
 def archive_of(room: SavedRoom) -> Archive | None:
     """Return the archive if a room is one that was given up."""
-    return next((each for each in archives_in(room.path.parent) if each.path == room.path), None)
+    return _archive_at(room.path)
+
+
+def _archive_at(path: Path) -> Archive | None:
+    return next((each for each in archives_in(path.parent) if each.path == path), None)
 
 
 def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
@@ -134,7 +145,8 @@ def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
     if archive is None:
         return room.path
     path = _unused_path(room.path.parent)
-    write_summary(path, Summary(game.version, room.name, room.players))
+    earlier = _summary_of_archive(archive) or Summary(game.version, room.name)
+    write_summary(path, Summary(earlier.version, room.name, room.players, constants=earlier.constants))
     try:
         archive.path.rename(path)
     except OSError as error:
@@ -160,9 +172,32 @@ def read_summary(path: Path) -> Summary | None:
         values = json.loads(path.with_suffix(".json").read_bytes())
         code = str(values["code"])
         keys = frozenset(map(str, (key_of(code), *values.get("keys", ())))) - {""}  # older summaries have none
-        was_refused = bool(values.get("was_refused"))
-        return Summary(int(values["version"]), values["name"], tuple(values["players"]), code, keys, was_refused)
+        return Summary(
+            int(values["version"]),
+            values["name"],
+            tuple(values["players"]),
+            code,
+            keys,
+            was_refused=bool(values.get("was_refused")),
+            constants=str(values.get("constants", "")),
+            had_other_constants=bool(values.get("had_other_constants")),
+        )
     return None
+
+
+def was_played_with(path: Path, constants: str, version: int) -> bool:
+    """Return whether this computer had these constants when it played that version of a room or an archive."""
+    archive = _archive_at(path)
+    summary = read_summary(path) if archive is None else _summary_of_archive(archive)
+    return summary is not None and bool(constants) and (summary.constants, summary.version) == (constants, version)
+
+
+def _summary_of_archive(archive: Archive) -> Summary | None:
+    """Return the summary of an archive's room, unless its constants may be newer than the archive."""
+    summary = read_summary(archive.storage)
+    if summary is None or summary.had_other_constants:
+        return None
+    return summary
 
 
 def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:

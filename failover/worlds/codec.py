@@ -29,6 +29,8 @@ class WorldCodec(ABC):
     """Describes the program's types. Store it with a world, so that an edited program can read that."""
     shape: str
     """The digest of `layout`. Programs with equal shapes read each other's bytes without fitting them."""
+    constants_digest = ""
+    """A hash of the names and contents of the program's constants, or "" if no edit can confuse them."""
     converter: Converter
     """Converts the state by its annotation. With `state_types`, it only reads the saves that predate them."""
     clocked: Sequence[ModuleType] = ()

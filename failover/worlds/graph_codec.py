@@ -84,7 +84,8 @@ class GraphCodec(WorldCodec):
         digest = self.catalog.digest()
         self._released_shape = Layout("objects", digest).digest
         """The shape under failover 0.4.0, which covers the names of constants, but no contents."""
-        self.layout = Layout("objects", digest + self._identities.digest(), self.variables.names)
+        self.constants_digest = self._identities.digest()
+        self.layout = Layout("objects", digest + self.constants_digest, self.variables.names)
         self.shape = self.layout.digest
         self.needs_new_format = bool(self.variables or self.catalog.statics)
         self._advice = StaticAdvice(self.catalog, self.notices)
@@ -187,7 +188,7 @@ class GraphCodec(WorldCodec):
         """Return None if the names in a stored state can be taken as they are."""
         if saved.shape == self.shape or (saved.shape == self._released_shape and not saved.constants):
             return None
-        return self._identities.resolver_untrusted(saved.constants)
+        return self._identities.resolver_untrusted(saved.constants, saved.is_from_peer)
 
     def world_of(self, loaded: Loaded, on_drop: OnDrop | None = None) -> World:
         """Fit the variables of a decoded world to those that this program stores."""

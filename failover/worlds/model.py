@@ -65,6 +65,8 @@ class SavedWorld(NamedTuple):
     """The writer's `WorldCodec.layout`, if that was recorded. It is ignored unless it matches `shape`."""
     is_legacy: bool = False
     """Whether failover 0.2.0 wrote it. That release recorded no shape, and required unchanged types."""
+    is_from_peer: bool = False
+    """Whether the writer ran the same game as the reader, so that other constants do not indicate an edit."""
 
     def forms(self) -> set[bytes] | None:
         """Return a key for each kind of object in the world, or None if it is annotated. Raises Mismatch."""

@@ -86,6 +86,7 @@ class Proposer:
 
     Args:
         is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
+        is_from_peer: `SavedWorld.is_from_peer` for the state with which this host starts.
         streamed: The streamed states that this member has received.
         stream: Shows a state to all players. It returns False instead if this member is about to close.
         on_command: Receives each command, with the working states before and after it.
@@ -99,6 +100,7 @@ class Proposer:
         live: LiveSource,
         *,
         is_resuming: bool,
+        is_from_peer: bool,
         streamed: StreamedStates,
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
@@ -109,6 +111,7 @@ class Proposer:
         self.log = log
         self._ticker = Ticker(schema)
         self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume
+        self._is_from_peer = is_from_peer
         self.deadline = math.inf
         """The cluster time at which `advance` is due."""
         self.rescheduled = Signal()
@@ -279,7 +282,7 @@ class Proposer:
         self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = _without_idle_offset(migrated(self._schema, start))
+            room = _without_idle_offset(migrated(self._schema, start, is_from_peer=self._is_from_peer))
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False

@@ -28,9 +28,9 @@ class FitCheck:
         self._accepted = None  # after a failure, the next check starts afresh
         if previous is None or _rules_of(previous) != _rules_of(room):
             self._known_forms.clear()
-            check_readable(self._schema, room)
+            check_readable(self._schema, room, is_from_peer=True)
         elif not room.is_legacy and (self._state_is_due(previous, room) or self._lobby_is_due(previous, room)):
-            check_contents(self._schema, room)
+            check_contents(self._schema, room, is_from_peer=True)
         self._accepted = room
 
     def _lobby_is_due(self, previous: RoomState, room: RoomState) -> bool:

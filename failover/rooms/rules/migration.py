@@ -41,15 +41,18 @@ class _Part(NamedTuple):
     store: Callable[[RoomState, Any], RoomState]
 
 
-def _parts(schema: Schema, room: RoomState) -> Iterator[_Part]:
+def _parts(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> Iterator[_Part]:
+    def convert_state(room: RoomState, convert: Callable[[Any], Any], on_drop: OnDrop) -> World:
+        return schema.codec.migrate(saved_world(room, is_from_peer=is_from_peer), convert, on_drop)
+
     if room.match:
         yield _Part(
             "state",
             "migrate",
             room.game,
             room.shape == schema.codec.shape,
-            schema.load_world,
-            lambda room, convert, on_drop: schema.codec.migrate(saved_world(room), convert, on_drop),
+            partial(schema.load_world, is_from_peer=is_from_peer),
+            convert_state,
             schema.store,
         )
     if schema.lobby is not None:
@@ -74,14 +77,17 @@ def _run_migrate(method: Callable[[Any, int], Any], version: int, data: Any) -> 
     return data if returned is None else returned
 
 
-def migrated(schema: Schema, room: RoomState) -> RoomState:
+def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> RoomState:
     """Return the room with a state that fits these rules. Only the host calls this, because it runs `migrate`.
+
+    Args:
+        is_from_peer: See `SavedWorld.is_from_peer`.
 
     Raises:
         WrongVersion: The state does not fit, or is from a newer version.
     """
     game = schema.game
-    parts = list(_parts(schema, room))
+    parts = list(_parts(schema, room, is_from_peer=is_from_peer))
     calls = _calls(schema, room)
     is_current = (room.version, room.shape, room.types) == (game.version, schema.codec.shape, calls.new_types())
     if is_current and all(part.is_current for part in parts):
@@ -89,7 +95,7 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
             # The shape does not cover an adapter's code, and a host that cannot load would reject every move.
             load_for_player(schema, room)
         return room
-    check_readable(schema, room, allows_older=room.version < game.version)
+    check_readable(schema, room, allows_older=room.version < game.version, is_from_peer=is_from_peer)
     updated = calls.converted()
     updated = replace(updated, version=game.version, shape=schema.codec.shape, revision=room.revision + 1)
     dropped: list[str] = []
@@ -115,12 +121,15 @@ def migrated(schema: Schema, room: RoomState) -> RoomState:
     return updated
 
 
-def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = False) -> None:
+def check_readable(
+    schema: Schema, room: RoomState, *, allows_older: bool = False, is_from_peer: bool = False
+) -> None:
     """Raise WrongVersion unless these rules can use the room's state, without running any of them.
 
     Args:
         allows_older: Whether the state may be from an older version, because it is about to be migrated.
             The error then advises the game's author. Otherwise, it advises a player in a running room.
+        is_from_peer: See `SavedWorld.is_from_peer`.
     """
     version = schema.game.version
     versions = f"The room uses version {room.version} of the game, but this computer has version {version}."
@@ -128,7 +137,7 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
         raise WrongVersion(f"{versions} Update the game.")
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
-    check_contents(schema, room, allows_older=allows_older)
+    check_contents(schema, room, allows_older=allows_older, is_from_peer=is_from_peer)
     try:
         _calls(schema, room).check()
     except Mismatch as error:
@@ -140,9 +149,11 @@ def check_readable(schema: Schema, room: RoomState, *, allows_older: bool = Fals
         ) from None
 
 
-def check_contents(schema: Schema, room: RoomState, *, allows_older: bool = False) -> None:
+def check_contents(
+    schema: Schema, room: RoomState, *, allows_older: bool = False, is_from_peer: bool = False
+) -> None:
     """Check only the state and the lobby, which are what a player reads. See `check_readable`."""
-    for part in _parts(schema, room):
+    for part in _parts(schema, room, is_from_peer=is_from_peer):
         if not part.is_current and not _needs_migrate(schema, room, part):
             if part.name == "state":
                 _check_pygame(room)

@@ -27,10 +27,10 @@ def model_of(kind: type[Game[Any]], *, is_live: bool = False) -> Model:
     )
 
 
-def saved_world(room: RoomState) -> SavedWorld:
+def saved_world(room: RoomState, *, is_from_peer: bool = False) -> SavedWorld:
     """Return the world of a room's current or latest match."""
     layout = recorded_layout(room, "state")
-    return SavedWorld(room.game, room.shape, room.constants, room.version, layout, room.is_legacy)
+    return SavedWorld(room.game, room.shape, room.constants, room.version, layout, room.is_legacy, is_from_peer)
 
 
 def _state_type(kind: type[Game[Any]]) -> Any:

@@ -230,11 +230,19 @@ class Schema:
         return self.load_world(room).state
 
     def load_world(
-        self, room: RoomState, on_drop: Callable[[str], None] = lambda path: None, cache: StaticCache | None = None
+        self,
+        room: RoomState,
+        on_drop: Callable[[str], None] = lambda path: None,
+        cache: StaticCache | None = None,
+        *,
+        is_from_peer: bool = True,
     ) -> World:
-        """Like `load`, but include the stored variables. See `WorldCodec.restore`."""
+        """Like `load`, but include the stored variables. See `WorldCodec.restore`.
+
+        A running room's state is always from a peer, because the host fits a save before any player reads it.
+        """
         codec = self.legacy.codec if room.is_legacy else self.codec
-        return codec.restore(saved_world(room), on_drop, cache)
+        return codec.restore(saved_world(room, is_from_peer=is_from_peer), on_drop, cache)
 
     @contextmanager
     def reading(self, room: RoomState, world: World | None = None) -> Iterator[Any]:

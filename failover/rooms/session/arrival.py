@@ -157,7 +157,8 @@ class Arrival:
             if refused_by := refused_game_version(error):
                 raise NotAdmitted(version_refusal(refused_by, version)) from error
             raise
-        summary = Summary(version, self._options.name).with_keys(codes.key_of(self._options.code or ""))
+        summary = Summary(version, self._options.name, constants=self._options.schema.codec.constants_digest)
+        summary = summary.with_keys(codes.key_of(self._options.code or ""))
         return Opened(member, self._new_slot(path, summary, ticket), was_saved=False, ticket=ticket)
 
     async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
@@ -184,4 +185,4 @@ class Arrival:
 
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = summary.with_keys(codes.key_of(ticket or ""))
-        return SaveSlot(path, summary, self._link, self._game.version)
+        return SaveSlot(path, summary, self._link, self._options.schema)

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from failover import Host, Member
+from failover.rooms import saved
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.proposer import CommandRunner, Proposer
 from failover.rooms.host.server import serve
@@ -37,7 +38,7 @@ async def open_room_member(
         path,
         ticket=ticket,
         create=create,
-        serve=partial(_serve_room, options, link),
+        serve=partial(_serve_room, options, link, path),
         name=options.name,
         **options.for_member(),
     )
@@ -48,7 +49,7 @@ async def open_room_member(
     return member
 
 
-async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) -> None:
+async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[RoomView]) -> None:
     """Host a room under the protocol that its members have agreed on."""
     runtime = options.runtime
     warn = partial(runtime.log_problem, logging.WARNING)
@@ -65,12 +66,18 @@ async def _serve_room(options: RoomOptions, link: Link, host: Host[RoomView]) ->
         return True
 
     is_resuming = link.publisher.latest is None
+    version = host.state.room.version
+    if is_resuming:
+        is_from_peer = saved.was_played_with(path, options.schema.codec.constants_digest, version)
+    else:
+        is_from_peer = version == options.schema.game.version
     proposer = Proposer(
         options.schema,
         host,
         log,
         live,
         is_resuming=is_resuming,
+        is_from_peer=is_from_peer,
         streamed=link.streamed,
         stream=stream,
         on_command=runtime.on_command,

@@ -13,6 +13,7 @@ from failover.node.bootstrap.archives import archive_storage
 from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link
+from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import Summary
 from failover.rooms.session.options import RoomOptions
 
@@ -21,12 +22,13 @@ from failover.rooms.session.options import RoomOptions
 class SaveSlot:
     """Keeps a room's summary up to date, so that menus can list the room and its codes lead back to it."""
 
-    def __init__(self, path: Path, summary: Summary, link: Link, game_version: int) -> None:
+    def __init__(self, path: Path, summary: Summary, link: Link, schema: Schema) -> None:
         self.path = path
         self.summary = summary
         """What was last written. If that failed, the next `update` retries it."""
         self._link = link
-        self._game_version = game_version
+        self._game_version = schema.game.version
+        self._constants = schema.codec.constants_digest
         self._is_deleted = False
         # Write it at once, because the others may need this copy even if it never gets their state.
         self._is_written = saved.write_summary(path, summary)
@@ -44,6 +46,8 @@ class SaveSlot:
         if latest := self._link.publisher.latest:
             players = tuple(each.name for each in latest.room.players)
             summary = replace(summary, version=self._game_version, players=players)
+            if summary.constants != self._constants:
+                summary = replace(summary, constants=self._constants, had_other_constants=True)
         if summary != self.summary or not self._is_written:
             self._is_written = saved.write_summary(self.path, summary)
             self.summary = summary

@@ -37,7 +37,8 @@ def check_saved(
             )
         if machine.legacy.missing:
             raise _unplayable(f"the rules no longer have {machine.legacy.missing}")
-    check_readable(schema, machine.room, allows_older=True)
+    is_from_peer = saved.was_played_with(path, schema.codec.constants_digest, machine.room.version)
+    check_readable(schema, machine.room, allows_older=True, is_from_peer=is_from_peer)
     if is_replayed:
         _back_up(path, machine.legacy.rejections)
 

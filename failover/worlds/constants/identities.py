@@ -3,6 +3,10 @@
 A state holds only the first name of each constant, which can be an index such as `CARDS[1]`, or an alias. The host
 therefore writes a `Record` beside it. A reader with other constants follows the names and keys in that record,
 then unchanged contents, and then an edit in place. It refuses the state if those conflict.
+
+That search is for a program that was edited. Two computers that run the same game can have other contents too,
+such as positions in pixels, and one's third square may well resemble the other's fourth. A peer's names are
+therefore taken as they are, unless something other than changed contents contradicts them.
 """
 
 from __future__ import annotations
@@ -89,7 +93,7 @@ class Identities:
         """The constants whose stored name may come to mean something else, by their encoded `FormName`."""
         self._identity = lru_cache(None)(self._new_identity)
         self._encoded = lru_cache(4)(self._encode)
-        self.resolver_untrusted = lru_cache(4)(lambda record: Resolver(self, *_parse_untrusted(record)))
+        self.resolver_untrusted = lru_cache(4)(self._new_resolver_untrusted)
 
     def digest(self) -> str:
         """Return a hash that is equal in programs whose names mean the same, or "" if that is always so."""
@@ -108,6 +112,9 @@ class Identities:
         """The contents of the global objects that are not constants."""
         fingerprint = Fingerprinter(self.catalog).fingerprint
         return {fingerprint(each).contents for each in self._unlisted}
+
+    def _new_resolver_untrusted(self, record: bytes, is_from_peer: bool) -> Resolver:
+        return Resolver(self, *_parse_untrusted(record), is_from_peer)
 
     def _needs_record(self, value: Any) -> bool:
         """Return False for an enum member, a class or a function that is stored under its own name."""
@@ -149,8 +156,13 @@ class Resolver:
     """Finds this program's constants for the names in a state that a program with other constants has written."""
 
     def __init__(
-        self, current: Identities, saved: dict[str, Identity], tables: dict[str, list[Fingerprint]]
+        self,
+        current: Identities,
+        saved: dict[str, Identity],
+        tables: dict[str, list[Fingerprint]],
+        is_from_peer: bool,
     ) -> None:
+        self._is_from_peer = is_from_peer
         self._current = current
         self._catalog = current.catalog
         self._saved = saved
@@ -178,7 +190,9 @@ class Resolver:
         for spelling in (f":{answer}", answer):
             if spelling in self._catalog.named:
                 return self._catalog.named[spelling]
-        named = self._follow_names(saved)
+        if self._is_from_peer and (found := self._follow_peer(name, saved)):
+            return found[0]
+        named = self._follow_names(saved.names, saved)
         candidates = _distinct(named)
         if len(candidates) > 1:
             found = self._choose_among_aliases(saved, candidates)
@@ -196,11 +210,31 @@ class Resolver:
             f"{{{answer!r:.160}: the_constant}} at the end of state_types"
         )
 
-    def _follow_names(self, saved: Identity) -> list[Any]:
+    def _follow_peer(self, name: str, saved: Identity) -> list[Any]:
+        """Return the constant at the same position, key or name, or nothing if that may be another one."""
+        table = name.rpartition("[")[0]
+        if table in saved.indexes:
+            edit = self._edits.get(table)
+            if edit is None or not edit.may_be_same_table:
+                return []
+            found = [self._catalog.tables[table][saved.indexes[table]]]
+        elif is_numbered(name) and saved.is_distinctive and saved.contents in self._current.by_contents:
+            return []  # the record lacks the rest of a dict, so this is the only sign of a permutation
+        else:
+            found = self._follow_names([name], saved)
+        if not found or id(found[0]) not in self._catalog.constants:
+            return []
+        # Its keys in other tables prove nothing, because they can depend on the screen too.
+        variables = [each for each in saved.names if not each.endswith("]")]
+        if any(each is not found[0] for each in self._follow_names(variables, saved)):
+            return []
+        return found
+
+    def _follow_names(self, names: list[str], saved: Identity) -> list[Any]:
         named = self._catalog.named
         others = {id(named[each]) for each in saved.namesakes if each in named}
         found = []
-        for name in saved.names:
+        for name in names:
             with suppress(Mismatch):
                 value = self._catalog.find_untrusted(name)
                 if name not in self._current.index_names and (name in named or id(value) not in others):

@@ -29,6 +29,12 @@ class TableEdit:
         if self._vanished and _are_traits_exchanged(old, new):
             self._is_rearranged = True
 
+    @property
+    def may_be_same_table(self) -> bool:
+        """Whether the table has kept its length, and is not an exact permutation of the old one."""
+        is_permutation = self._is_rearranged and not self._vanished
+        return len(self.old) == len(self.new) and not is_permutation
+
     def follow(self, index: int) -> int | None:
         """Return the new index of an entry, or None if it is gone or the evidence conflicts."""
         target = self.unchanged.get(index)

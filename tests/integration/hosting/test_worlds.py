@@ -190,3 +190,18 @@ async def test_an_ordinary_room_with_the_same_id_has_its_own_saves(arena):
 async def test_a_wrong_argument_is_named(arena, option):
     with pytest.raises(UsageError, match=next(iter(option))):
         await arena.open("Ada", **option)
+
+
+async def test_a_computer_whose_constants_depend_on_its_screen_returns_and_takes_over(arena, model):
+    def types_for(size):
+        return [model, {"SQUARES": [(size,), (2 * size,)]}]
+
+    small = types_for(10)
+    ada = await host_among(await arena.open("Ada", state_types=small))
+    await ada.save([small[1]["SQUARES"][1]])
+    ben = await arena.open("Ben", ada.hosting.code, state_types=types_for(20))
+    await ben.laptop.close()
+    ben = await arena.open("Ben", ada.hosting.code, state_types=types_for(20))
+    await trio.sleep(3)
+    await ada.laptop.close()
+    assert (await host_among(ben)).world == [(40,)]

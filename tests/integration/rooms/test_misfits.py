@@ -83,7 +83,7 @@ async def test_a_state_with_nothing_new_is_not_loaded_for_the_check(party, edite
     game = game_of(edited())
     other_game = game_of(edited("Dragon", name))
     loads = []
-    monkeypatch.setattr(schema_of(other_game), "load_world", loads.append)
+    monkeypatch.setattr(schema_of(other_game), "load_world", lambda room, **_: loads.append(room))
     ada, _ = await start(party, game, other_game)
     for _ in range(10):
         await ada.room.send(game.run, "world.turn += 1")

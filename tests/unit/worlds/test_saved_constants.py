@@ -44,10 +44,9 @@ class Program:
         return self.schema.store(RoomState(version=1, match=1), World(state or [self.held]))
 
     def open(self, room):
-        """Return the state, which must be the same for a player and for the next host."""
+        """Return the state with which a host resumes a saved room."""
         check_readable(self.schema, room, allows_older=True)
         hosted = migrated(self.schema, room)
-        assert self.schema.load(room) == self.schema.load(hosted)
         return self.schema.load(hosted)
 
 
@@ -132,6 +131,7 @@ CONFLICTS = {
 def test_a_constant_is_followed_through_an_edit(program, edit):
     old, new = map(program, FOLLOWED[edit])
     assert new.open(old.save())[0] is new.held
+    assert new.schema.load(old.save())[0] is new.held
 
 
 @pytest.mark.parametrize("edit", CONFLICTS)
@@ -213,3 +213,35 @@ def test_a_forged_record_is_refused(program, record):
     game = program(HEAL)
     with pytest.raises(WrongVersion, match="malformed"):
         game.open(replace(game.save(), constants=record, shape="other"))
+
+
+SCALED = {
+    "list": table("levels(*[SIZE * n for n in (1, 2, 3)])", 1),
+    "numbered keys": table("dict(enumerate(levels(SIZE, 2 * SIZE)))", 1),
+    "named entries": "A, B = TABLE = [Card(f'{SIZE * n}.png') for n in (1, 2)]; held = B",
+    "names": "SMALL = Card(f'{SIZE}.png'); held = BIG = Card(f'{2 * SIZE}.png')",
+    "keys": table("{'small': Card(f'{SIZE}.png'), 'big': Card(f'{2 * SIZE}.png')}", "big"),
+    "unlisted global": "margin = Level(SIZE); held = BIG = Level(2 * SIZE)",
+}
+
+
+@pytest.mark.parametrize("kind", SCALED)
+def test_only_a_peers_constants_may_depend_on_the_screen(program, kind):
+    small, large = (program(f"SIZE = {size}; {SCALED[kind]}") for size in (1, 2))
+    assert large.schema.load(small.save())[0] is large.held
+    assert small.schema.load(large.save())[0] is small.held
+    with pytest.raises(WrongVersion, match="point to different constants"):
+        large.open(small.save())
+
+
+def test_a_peers_keys_in_a_second_table_may_depend_on_the_screen(program):
+    by_pixel = "{'AT': {each.size: each for each in __import__('model').TABLE}}"
+    small, large = (program(f"SIZE = {size}; {SCALED['list']}", by_pixel) for size in (1, 2))
+    assert large.schema.load(small.save())[0] is large.held
+
+
+@pytest.mark.parametrize("edit", ["moved and edited", "keys renumbered", "alias moved, card edited"])
+def test_a_peer_whose_table_or_names_were_evidently_edited_is_refused(program, edit):
+    old, new = map(program, CONFLICTS[edit])
+    with pytest.raises(WrongVersion, match="same release"):
+        check_readable(new.schema, old.save(), is_from_peer=True)
