@@ -2,6 +2,7 @@
 
 import itertools
 import re
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -245,3 +246,30 @@ def test_a_peer_whose_table_or_names_were_evidently_edited_is_refused(program, e
     old, new = map(program, CONFLICTS[edit])
     with pytest.raises(WrongVersion, match="same release"):
         check_readable(new.schema, old.save(), is_from_peer=True)
+
+
+LAMBDAS = "[lambda x: [u.hp for u in x], lambda x: x.hp, lambda x: x.gold]"
+RECORDS_BY_PYTHON = {
+    "3.11": (
+        "82a1693a5441424c455b305d8780a1663a5441424c4500460e6a41673fab46c36e19cbd4ecf5f580a1663a5441424c455843"
+        "8384460e6a41673fab43ad4c0c43322b84430cca9b84467d46ffa3e2c046ad4c0ca2619a43c92c78430cca9b84468fdc05e7"
+        "eee546ad4c0c0a980f43c92c78430cca9b"
+    ),
+    "3.14": (
+        "82a1693a5441424c455b305d8780a1663a5441424c450046bd65d00bf47a46324fb2125f46f5f480a1663a5441424c455846"
+        "838446bd65d00bf47a46ad4c0ca2619a43d7a894430cca9b8446d913fd9f3fde46ad4c0ca2619a431214a6430cca9b844636"
+        "9bf79fd07b46ad4c0c0a980f431214a6430cca9b"
+    ),
+}
+"""What release e036e98b has recorded for the first of `LAMBDAS`."""
+
+
+@pytest.mark.parametrize("python", RECORDS_BY_PYTHON)
+def test_lambdas_that_another_python_has_saved_are_found_unless_they_have_moved(program, python):
+    game = program(table(LAMBDAS, 0))
+    saved = replace(game.save(), constants=bytes.fromhex(RECORDS_BY_PYTHON[python]), shape="other")
+    assert game.open(saved) == game.schema.load(saved) == [game.held]
+
+    reordered = program(table(f"{LAMBDAS}[::-1]", 2))
+    with suppress(WrongVersion):
+        assert reordered.open(saved) == [reordered.held]
