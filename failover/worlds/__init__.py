@@ -106,6 +106,7 @@ To store another type, add a `TypeCodec` as `catalog/__init__.py` describes. To 
 
 from failover.worlds.annotated_codec import SharingWarnings
 from failover.worlds.catalog.catalog import is_entry
+from failover.worlds.catalog.libraries import PACKED_DISTRIBUTIONS, describe_packed
 from failover.worlds.catalog.type_codecs import value_codec
 from failover.worlds.checks.observers import new_observer
 from failover.worlds.codec import WorldCodec
@@ -120,6 +121,7 @@ from failover.worlds.working_copy import WorkingCopy, new_working_copy
 
 __all__ = [
     "FORMS_MAX",
+    "PACKED_DISTRIBUTIONS",
     "STATE_MAX",
     "VARIABLE_LOCK",
     "LiveWorld",
@@ -133,6 +135,7 @@ __all__ = [
     "WorkingCopy",
     "World",
     "WorldCodec",
+    "describe_packed",
     "is_entry",
     "new_codec",
     "new_observer",

@@ -24,6 +24,7 @@ import failover
 from failover.cli.pack import licenses, working_folder
 from failover.node.hosting import watchdog
 from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
+from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 
 ARCHIVE_FORMAT = "zip" if sys.platform == "win32" else "gztar"
 """Python's zip files would lose the symbolic links that PyInstaller creates on Linux and macOS."""
@@ -237,6 +238,7 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
         sources = [Path(source) for source in json.loads((work / "sources.json").read_bytes()) if source]
         text, unlicensed = licenses.collect(sources)
         (built / licenses.FILE_NAME).write_text(text, encoding="utf-8")
+        (built / "_internal" / PACKED_DISTRIBUTIONS).write_text(describe_packed(sources), encoding="ascii")
         changes_folder = recipe.changes_folder
         if changes_folder is None:
             changes_folder = not working_folder.locates_its_data(recipe.script, sources)

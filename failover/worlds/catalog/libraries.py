@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import json
+import re
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
@@ -14,6 +17,9 @@ SPRITE_GROUPS = "_Sprite__g"
 """The attribute in which a pygame sprite keeps its groups."""
 TOOLKITS = ("networkx", "numpy", "pygame", "pyglet", "pymunk")
 """Packages that are never a game's model, and so should not be listed as a whole."""
+SITE_FOLDERS = ("site-packages", "dist-packages")
+PACKED_DISTRIBUTIONS = "failover-distributions.json"
+"""Replaces the metadata in a packed game, whose own modules share one folder with its libraries."""
 OPENGL_ADVICE = (
     "needs an OpenGL context, but a room runs the rules and loads the state in a thread that has none; keep "
     "positions and image names in plain objects, and create sprites in the drawing code (docs/rooms/libraries.md)"
@@ -35,14 +41,50 @@ def is_infrastructure(cls: type) -> bool:
     return package == "failover" or (package in sys.stdlib_module_names and package != "types")
 
 
-@lru_cache
 def is_installed(package: str) -> bool:
-    """Return whether an imported package is in a folder such as site-packages."""
+    """Return whether an imported package was installed, as with pip. Packing a game does not change the answer."""
     if package in TOOLKITS:
         return True
+    return any(each.name in SITE_FOLDERS for each in _folders_of(package)) or bool(distribution_of(package))
+
+
+def distribution_of(package: str) -> str:
+    """Return the name of the distribution that has installed an imported package, or "" if there is none."""
+    for folder in _folders_of(package):
+        if name := distributions_in(folder).get(package):
+            return name
+    return ""
+
+
+@lru_cache
+def distributions_in(folder: Path) -> dict[str, str]:
+    """Return the distribution of each top-level package or module that is installed in a folder."""
+    with suppress(OSError, ValueError):
+        return dict(json.loads((folder / PACKED_DISTRIBUTIONS).read_bytes()))
+    found = {}
+    for record in folder.glob("*.dist-info/RECORD"):
+        with suppress(OSError, ValueError):
+            packages = re.findall(r"^\w+", record.read_text(encoding="utf-8"), re.MULTILINE)
+            found |= dict.fromkeys(packages, record.parent.stem)
+    return found
+
+
+def describe_packed(sources: Iterable[Path]) -> str:
+    """Return the contents of `PACKED_DISTRIBUTIONS` for a program that is built from these files."""
+    found = {}
+    for source in sources:
+        for top in (source, *source.parents):
+            if top.parent.name in SITE_FOLDERS:
+                package = top.name.partition(".")[0]
+                found[package] = distributions_in(top.parent).get(package, package)
+                break
+    return json.dumps(found, sort_keys=True)
+
+
+def _folders_of(package: str) -> list[Path]:
     module = sys.modules.get(package)
     locations = getattr(module, "__path__", None) or [getattr(module, "__file__", None)]
-    return any(any(Path(each).parent.glob("*.dist-info")) for each in locations if each)
+    return [Path(each).parent for each in locations if each]
 
 
 def _extends(cls: type, package: str, *names: str) -> bool:

@@ -8,7 +8,7 @@ from types import FunctionType, ModuleType
 from typing import Any
 
 from failover.worlds.catalog.classes import is_hashable
-from failover.worlds.catalog.libraries import is_installed
+from failover.worlds.catalog.libraries import distribution_of, is_installed
 
 MEDIA_PACKAGES = frozenset(("PIL", "arcade", "pygame", "pyglet", "pyxel", "tkinter"))
 _TOOLS = frozenset(("_pytest", "failover", "hypothesis", "numpy", "pandas", "pytest", "scipy", "torch", "trio"))
@@ -40,20 +40,23 @@ class GameModules:
 
     def __init__(self, namespaces: Iterable[Any]) -> None:
         self.own: dict[str, ModuleType] = {}
-        """The game's own modules, by name. A package counts even if it is installed, if a part of it is listed."""
+        """The game's own modules, by name. An installed distribution counts too, if a part of it is listed."""
         self.libraries: dict[str, ModuleType] = {}
         """The modules of the installed packages that the game imports directly."""
         queue = [module for each in namespaces if (module := _module_of(each)) is not None]
         packages = {_top_level(each.__name__) for each in queue}
+        distributions = {distribution_of(each) for each in packages if not holds_no_state(each)} - {""}
         for module in queue:
             name = module.__name__
             if name in self.own or name in self.libraries or holds_no_state(name):
                 continue
-            if _top_level(name) in packages or not is_installed(_top_level(name)):
+            top_level = _top_level(name)
+            is_listed = top_level in packages or (distributions and distribution_of(top_level) in distributions)
+            if is_listed or not is_installed(top_level):
                 self.own[name] = module
                 queue += _imports(module)
             else:
-                package = sys.modules.get(_top_level(name), module)
+                package = sys.modules.get(top_level, module)
                 self.libraries |= {each.__name__: each for each in with_submodules(package)}
 
 

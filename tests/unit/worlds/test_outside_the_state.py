@@ -49,9 +49,10 @@ class Manager:
 
 @pytest.fixture
 def model(monkeypatch, tmp_path):
-    (tmp_path / "library-1.0.dist-info").mkdir()
     module_of(monkeypatch, STORE, "store")
-    module_of(monkeypatch, "cache = {}; entities = []", "library").__file__ = str(tmp_path / "library.py")
+    module_of(monkeypatch, "cache = {}; entities = []", "library").__file__ = str(
+        tmp_path / "site-packages/library.py"
+    )
     return module_of(monkeypatch, MODEL)
 
 
