@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from contextlib import suppress
 from typing import NoReturn
@@ -9,7 +10,7 @@ from typing import NoReturn
 import trio
 
 import failover
-from failover import Host, Member
+from failover import Host, HostChanged, Member
 from failover.hosting.availability import STEP_S, Availability, host_problem, is_polling
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
@@ -31,6 +32,8 @@ LAST_SAVE_S = 60.0
 SERVER_STOP_S = 0.25
 """How long a handover waits for the program to close its server. The next host may need the same port."""
 SERVER_STOP_POLL_S = 0.005
+FAILURE_NOTICE_VALID_S = 8 * STEP_S
+"""A host repeats its notice of failing saves in each step, and several in a row may be lost."""
 
 
 @ki_protected
@@ -48,6 +51,8 @@ class Coordinator:
         """The period for which the program may still be running a server. `Hosting` sets this."""
         self.destination: Destination | None = None
         self.problem: HostUnavailable | None = None
+        self.unsaved_host: HostChanged | None = None
+        """The current host, while its saves are failing."""
         self._member: Member[RoomView]
         self._role_changed = Signal()
         self._is_closing = False
@@ -88,6 +93,8 @@ class Coordinator:
             while True:
                 await trio.sleep(STEP_S)
                 self.availability.step(self._member, self.link)
+                if self._cannot_save(self.link.id):
+                    self.link.live.report_failing_saves()
                 self._publish()
                 self._role_changed.notify()
 
@@ -140,13 +147,23 @@ class Coordinator:
                 with suppress(failover.Closed):
                     await self.availability.review_role(period, self._member, self.link)
 
+    def _cannot_save(self, member: bytes) -> bool:
+        if member == self.link.id:
+            return self.period is not None and self.period.cannot_save and not self.period.stop_reason
+        reported_at = self.link.live.saves_failed_at.get(member, -math.inf)
+        return trio.current_time() - reported_at < FAILURE_NOTICE_VALID_S
+
     def _publish(self) -> None:
         locator = self.locator
         locator.update()
         problem = locator.problem
         if locator.destination is not None:
             problem = host_problem(locator.destination.event, self.link)
-        if (locator.destination, problem) != (self.destination, self.problem):
+        unsaved_host = None
+        if locator.host is not None and self._cannot_save(locator.host.host):
+            unsaved_host = locator.host
+        if (locator.destination, problem, unsaved_host) != (self.destination, self.problem, self.unsaved_host):
+            self.unsaved_host = unsaved_host
             self.destination = locator.destination
             self.problem = problem
             self.link.notifier.notify()

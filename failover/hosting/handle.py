@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import threading
 from collections import deque
 from collections.abc import AsyncIterator
@@ -42,6 +43,8 @@ LEASE_GRACE_S = 0.5
 SLOW_CAPTURE_S = 0.015
 SLOW_CAPTURES_MAX = 100
 """This many slow saves in a row cause a warning, if they take most of the program's time."""
+SAVE_ERRORS_MAX = 20
+"""How many different causes of failing saves are logged."""
 
 HostingEvent = (
     BecomeHost
@@ -79,6 +82,7 @@ class Hosting:
         self._unread: deque[HostingEvent] = deque()
         self._is_prompt_used = False
         self._logged: set[HostUnavailable] = set()
+        self._save_errors: set[str] = set()
         self._lease_lost_at = math.inf
         self._captured_at = -math.inf
         self._slow_captures = 0
@@ -88,6 +92,7 @@ class Hosting:
         self._period: Period | None = None
         self._destination: Destination | None = None
         self._problem: HostUnavailable | None = None
+        self._unsaved_host: HostChanged | None = None
         self._is_closed = False
         show_clock(store.clocked, self._room_time)
 
@@ -150,28 +155,17 @@ class Hosting:
 
         Raises:
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or this server has not called `load`.
+                The error is also logged, and every player's `prompt` has a warning until a save succeeds.
         """
-        if not isinstance(epoch, Epoch):
-            raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
-        if world is None:
-            raise UsageError(
-                "cannot save None, which load() returns in a new game; "
-                "pass the world, or {} if all of it is in stored(...) variables"
-            )
         with self._store_lock:
             period = self._period
-            if period is None or period.epoch != epoch or period.stop_reason:
-                return refused_save()
-            if period.world is not None and self._loaded is not period:
-                raise UsageError(
-                    "this save would erase what earlier hosts have saved; call load() after each BecomeHost, and "
-                    "continue with its result"
-                )
-            self._loaded = period
-            began = self._coordinator.clock()
-            data = self._store.capture(world)
-            self._warn_if_slow(began, world, len(data))
-            return period.save(data)
+            try:
+                return self._save(world, epoch)
+            except Exception as error:  # many servers ignore it, or lose only the thread that saves
+                if period is not None and (period.epoch == epoch or not isinstance(epoch, Epoch)):
+                    period.cannot_save = True
+                    self._log_failed_save(error)
+                raise
 
     def resign(self, reason: object = "") -> None:
         """Give up the host role, for example because the server's port is taken. `StopHost` follows.
@@ -232,13 +226,21 @@ class Hosting:
 
     @property
     def prompt(self) -> Prompt[Reply[None]] | None:
-        """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`."""
+        """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`.
+
+        While the host's saves are failing, it holds a warning that is not urgent.
+        """
         self._is_prompt_used = True
         prompt = self._room.prompt
         problem = self._problem
         if problem is not None and (prompt is None or not prompt.is_urgent):
             return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
-        return prompt
+        host = self._coordinator.unsaved_host
+        if host is None or self._is_closed or (prompt is not None and prompt.is_urgent):
+            return prompt
+        if prompt is None:
+            return Prompt(_unsaved_warning(host), (), seconds_left=None, is_urgent=False)
+        return replace(prompt, text=f"{_unsaved_warning(host)} {prompt.text}")
 
     @property
     def name(self) -> str:
@@ -294,6 +296,35 @@ class Hosting:
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _save(self, world: object, epoch: Epoch) -> Reply[None]:
+        if not isinstance(epoch, Epoch):
+            raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
+        if world is None:
+            raise UsageError(
+                "cannot save None, which load() returns in a new game; "
+                "pass the world, or {} if all of it is in stored(...) variables"
+            )
+        period = self._period
+        if period is None or period.epoch != epoch or period.stop_reason:
+            return refused_save()
+        if period.world is not None and self._loaded is not period:
+            raise UsageError(
+                "this save would erase what earlier hosts have saved; call load() after each BecomeHost, and "
+                "continue with its result"
+            )
+        self._loaded = period
+        began = self._coordinator.clock()
+        data = self._store.capture(world)
+        self._warn_if_slow(began, world, len(data))
+        period.cannot_save = False
+        return period.save(data)
+
+    def _log_failed_save(self, error: Exception) -> None:
+        cause = re.sub(r"\[.*?\]|\d[\d,.]*", "", str(error))  # indexes, keys and sizes vary between frames
+        if cause not in self._save_errors and len(self._save_errors) < SAVE_ERRORS_MAX:
+            self._save_errors.add(cause)
+            log.error("cannot save the world, so the next host would load an older one: %s", error)
 
     def _take_events(self) -> list[HostingEvent]:
         self._coordinator.served = self._period  # the program has handled any earlier `StopHost`
@@ -363,6 +394,10 @@ class Hosting:
                 self._logged.add(problem)
                 log.warning("%s", problem)
         self._problem = problem
+        host = self._coordinator.unsaved_host
+        if host is not None and host != self._unsaved_host:  # a terminal game prints the prompt only for an event
+            self._unsaved_host = host
+            events.append(rooms.MoveRejected("save", _unsaved_warning(host)))
         return events
 
     def _agrees_with_role(self, event: HostChanged) -> bool:
@@ -376,3 +411,7 @@ class Hosting:
         if period is not None and period.host.is_running():
             return period.host.time
         return self._link.publisher.room_time() if self._link.publisher.latest else 0.0
+
+
+def _unsaved_warning(host: HostChanged) -> str:
+    return f"The game cannot be saved because of an error. If {host.name} leaves, recent progress will be lost."

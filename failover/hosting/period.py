@@ -82,6 +82,8 @@ class Period:
         """The latest encoded world, confirmed or not, or None if nothing was ever saved."""
         self.has_saved = False
         self.has_failed_saves = False
+        self.cannot_save = False
+        """Whether the latest `Hosting.save` has raised an exception. Only that method writes this."""
         self.has_ended_for_fitness = False
         self.stop_reason = ""
         """`StopHost.reason`, or "" while saves are accepted."""

@@ -6,6 +6,7 @@ increases even across restarts, and then the encoded value. The value with the h
 In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not
 gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
 and so gets every value. A notice sorts before every key, so an older library takes it for a stale value.
+A game's own server reports failing saves in a notice: any value would mean that it has stopped.
 """
 
 from __future__ import annotations
@@ -33,6 +34,7 @@ CLEARING_S = 3.0
 """For how long a player without a value sends an empty one, to replace any that an earlier process published."""
 NOT_READING = b"\0"
 READING = b"\0\0"
+SAVES_FAILING = b"\0\0\0"
 NOTICE_S = 2.0
 NOTICE_VALID_S = 5.0
 """A notice expires, because the program may be restarted with rules that do not stream."""
@@ -49,6 +51,8 @@ class LiveValues:
         self._member: Member[RoomView] | None = None
         self._received: dict[bytes, bytes] = {}
         """The latest message from each of the other people."""
+        self.saves_failed_at: dict[bytes, float] = {}
+        """When each member last sent `SAVES_FAILING`."""
 
         self._own = b""
         self._is_unsent = False
@@ -95,6 +99,10 @@ class LiveValues:
         for player in room.players:
             if not player.is_connected and player.id in self._received:
                 self._received[player.id] = self._received[player.id][:KEY_SIZE]
+
+    def report_failing_saves(self) -> None:
+        """Send `SAVES_FAILING` to the other members, once."""
+        self._send(SAVES_FAILING, "all")
 
     async def run(self, member: Member[RoomView]) -> NoReturn:
         """Send and receive values until canceled."""
@@ -180,6 +188,8 @@ class LiveValues:
             self._forget_departed()
         if message == NOT_READING:
             self._not_reading_until[sender] = now + NOTICE_VALID_S
+        elif message == SAVES_FAILING:
+            self.saves_failed_at[sender] = now
         elif message == READING:
             if self._not_reading_until.pop(sender, None) is not None:
                 self._on_new_reader()
@@ -192,6 +202,6 @@ class LiveValues:
     def _forget_departed(self) -> None:
         assert self._member is not None
         room = self._member.state.room
-        for table in (self._received, self._not_reading_until, self._notified_at):
+        for table in (self._received, self._not_reading_until, self._notified_at, self.saves_failed_at):
             for key in [each for each in table if room.find(each) is None]:
                 del table[key]
