@@ -10,12 +10,13 @@ from __future__ import annotations
 import enum
 import inspect
 import io
+import re
 import sys
 import types
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from typing import Any
 
@@ -27,7 +28,9 @@ from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.handles import HANDLES
 from failover.worlds.catalog.kinds import Kind
+from failover.worlds.catalog.modules import GameModules, classes_in, holds_no_state
 from failover.worlds.constants.guard import Constants
+from failover.worlds.declarations import Stored
 from failover.worlds.failures import describe
 from failover.worlds.format import ATOMS, INTEGER_BITS_MAX, OBJECTS_MAX, is_too_large
 
@@ -41,12 +44,14 @@ class _Place:
     owner: Kind | None = None
     """The closest object on the path that has attributes."""
     attribute: str = ""
+    container: type | None = None
+    """The class of that attribute's value, if it is a plain list, dict or set."""
 
     def inside(self, step: str, owner: Kind | None = None, attribute: str = "") -> _Place:
         path = self.path + step
         if len(path) > _PATH_MAX:
             path = f"{path[: _PATH_MAX // 3]} ... {path[-_PATH_MAX // 2 :]}"
-        return _Place(path, owner or self.owner, attribute or self.attribute)
+        return _Place(path, owner or self.owner, attribute or self.attribute, self.container)
 
 
 class Survey:
@@ -59,6 +64,7 @@ class Survey:
     def __init__(self, catalog: Catalog, constants: Constants, roots: dict[str, object]) -> None:
         self._catalog = catalog
         self._constants = constants
+        self._roots = roots
         self._home = catalog.home
         """A module cannot list itself, so the advice names this one's classes."""
         self._available = Catalog(()).codecs
@@ -73,6 +79,7 @@ class Survey:
         """The objects of libraries, and their parts, that are known to need only more entries."""
         self._opaque: set[type] = set()
         self._imports: set[str] = set()
+        self._unlisted_classes: set[type] = set()
         self._needs_edits = False
         self._problems: dict[str, Mismatch] = {}
         self.entries: dict[str, None] = {}
@@ -97,19 +104,47 @@ class Survey:
     def summary(self, game: str) -> str:
         """Return the line that follows the problems. It ends with the entries, so that they are easy to copy."""
         sentences = []
-        if self._imports:
-            statements = ", ".join(f"`{each}`" for each in sorted(self._imports))
+        later = self._other_modules()
+        if later:
+            names = ", ".join(each.text for each in later)
+            sentences.append(f"Also list {names}, unless the state will never hold their classes.")
+        if imports := self._imports.union(*(each.imports for each in later)):
+            statements = ", ".join(f"`{each}`" for each in sorted(imports))
             sentences.append(f"The rules then need {statements}.")
-        if len(self._problems) > 1 and self.entries:
+        if (len(self._problems) > 1 or later) and self.entries:
+            entries = [*self.entries, *(each.text for each in later)]
             if self._needs_edits:
                 sentences.append("These entries fix only some of the problems.")
-            sentences.append(f"The suggested entries for {game}.state_types: {', '.join(self.entries)}")
+            sentences.append(f"The suggested entries for {game}.state_types: {', '.join(entries)}")
         return " ".join(sentences)
+
+    def _other_modules(self) -> list[Source]:
+        """Return the game's unlisted modules, whose classes may enter the state later, as a bullet does."""
+        catalog = self._catalog
+        own = [each for each in self._unlisted_classes if not self._is_foreign(each)]
+        own = [each for each in own if not holds_no_state(each.__module__)]
+        if not own:
+            return []
+        found = []
+        modules = GameModules([sys.modules.get(self._home), *catalog.namespaces, *own]).own
+        for name, module in sorted(modules.items()):
+            has_the_rules = name == "__main__" or f"{self._home}.".startswith(f"{name}.")
+            if not has_the_rules and name not in self.entries and any(map(self._may_be_state, classes_in(module))):
+                found.append(self._suggest.module(name))
+        return found
+
+    def _may_be_state(self, cls: type) -> bool:
+        if cls in self._catalog.namespaces or issubclass(cls, (BaseException, *self._catalog.excluded)):
+            return False
+        if self._is_foreign(cls) or libraries.is_system_resource(cls):
+            return False
+        return issubclass(cls, enum.Enum) or self._candidate(cls) is not None
 
     def _report(self, place: _Place, problem: str, entry: Source | None = None, *, cause: str = "") -> None:
         if entry:
-            cause = entry.text
-            self.entries[entry.text] = None
+            cause = entry.text.partition(", rebuild=")[0].removesuffix(")")  # one entry for each attribute
+            if cause not in self._problems:
+                self.entries[entry.text] = None
             self._imports.update(entry.imports)
         else:
             self._needs_edits = True
@@ -120,14 +155,46 @@ class Survey:
         """Return the entry that leaves a place out of the state, and the advice to add it."""
         assert place.owner is not None
         is_whole = place.path.endswith(f".{place.attribute}")
-        entry = self._suggest.transient(place.owner, place.attribute, cls if is_whole else None)
+        rebuilt_as = None
+        if is_whole and is_stateless(cls):
+            rebuilt_as = cls
+        elif libraries.is_system_resource(cls):
+            rebuilt_as = place.container  # the next host adds its own connections, which None would fail
+        entry = self._suggest.transient(place.owner, place.attribute, rebuilt_as)
         self._imports.update(entry.imports)
         advice = f"if it is not state, add {entry.text} to state_types"
-        if is_whole and is_stateless(cls):
+        if rebuilt_as is cls:
             return entry, advice
+        if rebuilt_as is not None:
+            return entry, f"{advice} (all of {place.attribute} becomes empty)"
         subject = "it" if is_whole else f"all of {place.attribute}"
         result = "None" if place.owner.needs_placeholder(place.attribute) else "the class's default"
         return entry, f"{advice} ({subject} becomes {result} unless you pass rebuild=...)"
+
+    def _leave_out_variable(self, declared: Stored, name: str) -> tuple[Source | None, str]:
+        """Like `_leave_out`. A variable that `stored` names explicitly is stored even if it is transient."""
+        entry = None
+        if not declared.names:
+            entry = self._suggest.transient_variable(declared.owner, name)
+            self._imports.update(entry.imports)
+            edit = f"add {entry.text} to state_types"
+        elif len(declared.names) == 1:  # without any name, the entry would store everything
+            edit = f"remove {self._suggest.stored(declared.owner, name).text} from state_types"
+        else:
+            edit = f'remove "{name}" from its stored(...) entry'
+        return entry, f"if it is not state, {edit} (each computer then keeps its own {name})"
+
+    def _variable_at(self, place: _Place) -> tuple[Stored, str] | None:
+        """Return the entry and the name of the stored variable in which a path starts, if it does."""
+        for key in self._roots:
+            if key != "state" and re.match(rf"{re.escape(key)}\b", place.path):
+                prefix, _, name = key.rpartition(".")
+                for declared in self._catalog.stored:
+                    owner = classes.module_name(declared.owner.__name__)
+                    is_owner = f".{prefix}".endswith(f".{owner}")
+                    if is_owner and (name in declared.names or not declared.names):
+                        return declared, name
+        return None
 
     def _check_atom(self, value: Any, place: _Place) -> None:
         if type(value) is int and is_too_large(value):
@@ -268,6 +335,7 @@ class Survey:
         return kind
 
     def _unlisted(self, cls: type, place: _Place, what: str) -> None:
+        self._unlisted_classes.add(cls)
         entry = self._listing(cls)
         self._report(place, f"{what}, which is not listed; add {entry.text} to state_types", entry)
 
@@ -310,20 +378,24 @@ class Survey:
         is_iterator = hasattr(cls, "__next__") and not issubclass(cls, io.IOBase)
         if is_iterator:
             remedy = "keep its position in a list or a number"
+        elif libraries.is_system_resource(cls):
+            remedy = "keep it outside the state, and store a player's id or a name in its place"
         elif public_name(cls) is None:
             remedy = "replace it with plain data"
         entry = None
         if place.owner is not None:
             entry, advice = self._leave_out(place, cls)
             remedy = f"{advice}, or else {remedy}"
-        elif not place.path.startswith("state"):
-            remedy = f'if that variable is only a cache, use transient(module, "name") for it, or else {remedy}'
+        elif variable := self._variable_at(place):
+            entry, advice = self._leave_out_variable(*variable)
+            remedy = f"{advice}, or else {remedy}"
         is_likely_state = is_iterator or "__call__" in dir(cls)
         self._report(place, f"{problem}; {remedy}{alternative}", None if is_likely_state else entry)
 
     def _parts(self, kind: Kind, value: Any, place: _Place) -> Iterator[tuple[Any, _Place]]:
         for name, item in _stored_attributes(kind, value).items():
             inner = place.inside(f".{name}", kind, name)
+            inner = replace(inner, container=type(item) if type(item) in (list, dict, set) else None)
             if libraries.is_sprite_group(kind.cls) and type(item) in (dict, list) and "sprite" in name:
                 inner = place.inside(f".{name}")  # a group does not work without its members
             if kind.hides_method(name):

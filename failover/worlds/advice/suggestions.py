@@ -49,8 +49,8 @@ class Suggester:
             return Source(name, (f"from {module} import {name.partition('.')[0]}",))
         return Source(f"{module}.{name}", self.module(module).imports)
 
-    def transient(self, owner: Kind, attribute: str, holds: type | None = None) -> Source:
-        """Leave out an attribute, whose value is an instance of `holds`."""
+    def transient(self, owner: Kind, attribute: str, rebuilt_as: type | None = None) -> Source:
+        """Leave out an attribute, which gets a new instance of `rebuilt_as` after loading."""
         short_name = attribute.rpartition("__")[2].lstrip("_")
         if attribute in owner.spellings(short_name):
             attribute = short_name
@@ -59,10 +59,14 @@ class Suggester:
         if sprite is not None and issubclass(cls, sprite) and attribute in ("image", "mask"):
             cls = sprite  # also covers the sprites that enter the state later
         arguments = [self.name(cls), Source(f'"{attribute}"')]
-        if holds is not None and is_stateless(holds):
-            factory = self.name(holds)
+        if rebuilt_as is not None:
+            factory = self.name(rebuilt_as)
             arguments.append(Source(f"rebuild=lambda _: {factory.text}()", factory.imports))
         return self._call("transient", arguments)
+
+    def transient_variable(self, owner: Any, name: str) -> Source:
+        """Leave out a variable of a class or a module."""
+        return self._call("transient", [self.namespace(owner), Source(f'"{name}"')])
 
     def namespace(self, owner: Any) -> Source:
         """Refer to a class or a module, even if that is the game's own."""

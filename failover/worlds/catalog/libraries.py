@@ -61,7 +61,7 @@ def distributions_in(folder: Path) -> dict[str, str]:
     """Return the distribution of each top-level package or module that is installed in a folder."""
     with suppress(OSError, ValueError):
         return dict(json.loads((folder / PACKED_DISTRIBUTIONS).read_bytes()))
-    found = {}
+    found: dict[str, str] = {}
     for record in folder.glob("*.dist-info/RECORD"):
         with suppress(OSError, ValueError):
             packages = re.findall(r"^\w+", record.read_text(encoding="utf-8"), re.MULTILINE)
@@ -89,6 +89,16 @@ def _folders_of(package: str) -> list[Path]:
 
 def _extends(cls: type, package: str, *names: str) -> bool:
     return any(base.__name__ in names and package_of(base) == package for base in cls.__mro__)
+
+
+def is_system_resource(cls: type) -> bool:
+    """Return whether a class is a connection, a thread or an open file, which no adapter can move elsewhere."""
+    return (
+        _extends(cls, "_socket", "socket")
+        or _extends(cls, "threading", "Thread")
+        or _extends(cls, "asyncio", "StreamReader", "StreamWriter", "BaseTransport")
+        or (_extends(cls, "_io", "_IOBase") and not _extends(cls, "_io", "StringIO", "BytesIO"))
+    )
 
 
 def is_drawable(cls: type) -> bool:

@@ -1,13 +1,16 @@
 """The advice for a state that cannot be stored is short, and works when it is pasted into the rules."""
 
 import logging
+import os
 import re
+import socket
 import threading
 
 import pytest
 
 from failover import UsageError
 from failover.rooms import LocalRoom, adapter, transient
+from failover.worlds import LiveWorld, Model, new_codec, new_observer
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.format import LINK, FormName, Tables, encode_tables, forms_in_untrusted
@@ -76,8 +79,8 @@ def pasted(advice):
         ("Pump()", 'transient(model.World, "it")', "it is None"),
         (
             "[threading.Timer(1, print), queue.Queue(), io.StringIO()]",
-            'transient(model.World, "it")',
-            "it is None",
+            'transient(model.World, "it", rebuild=lambda _: list())',
+            "it == []",
         ),
         ("lib('rich.console').Console()", 'transient(model.World, "it")', "it is None"),
         ("threading.Condition()", "rebuild=lambda _: threading.Condition()", "it.acquire()"),
@@ -109,7 +112,8 @@ def test_a_model_that_is_an_installed_package_is_listed_in_one_round(start):
 @pytest.mark.slow
 def test_the_advice_states_what_a_transient_loses(start):
     assert "it becomes None" in advice_for(start, "Pump()")
-    assert "all of it becomes None" in advice_for(start, "{'score': 1, 'pump': Pump()}")
+    assert "all of it becomes empty" in advice_for(start, "{'score': 1, 'pump': Pump()}")
+    assert "all of it becomes None" in advice_for(start, "(1, Pump())")
 
 
 def test_each_attribute_that_holds_the_same_thread_gets_an_entry(start):
@@ -172,3 +176,80 @@ def test_a_failure_on_a_transient_attribute_points_to_rebuild(start):
 def test_the_advice_never_drops_the_members_of_a_group(start):
     advice = advice_for(start, "lib('pygame').sprite.Group(); self.it.add_internal(Pump())")
     assert "is a Pump" in advice and '"spritedict"' not in advice
+
+
+SERVER = """
+class Lobby:
+    waiting = []
+
+lobby = Lobby()
+listener = None
+clients = []
+names = {}
+score = 0
+"""
+
+
+@pytest.fixture
+def serve(monkeypatch):
+    def serve(entries="", imports="", declared="stored(server), stored(server.Lobby)"):
+        server = module_of(monkeypatch, SERVER, "server")
+        source = f"import server\nfrom failover.rooms import stored\n{imports}\n"
+        main = module_of(monkeypatch, f"{source}TYPES = [server, {declared}, {entries}]", "main")
+        codec = new_codec(Model("share_hosting", "main", entries=main.TYPES, is_live=True))
+        return server, LiveWorld(codec, new_observer(codec))
+
+    return serve
+
+
+@pytest.fixture(params=["socket", "file", "thread"])
+def resource(request):
+    with socket.socket() as connection, open(os.devnull, "rb") as file:
+        yield {"socket": connection, "file": file, "thread": threading.Thread()}[request.param]
+
+
+@pytest.mark.parametrize(
+    ("code", "check"),
+    [
+        ("listener = it", "listener is None"),
+        ("clients.append((it, 1)); names[it] = 'Ada'", "clients == [] and names == {}"),
+        ("Lobby.waiting.append(it)", "Lobby.waiting == []"),
+        ("lobby.link = it", "lobby.link is None"),
+        ("lobby.links = {'Ada': it}", "lobby.links == {}"),
+    ],
+)
+def test_the_advice_for_a_servers_resource_works_when_pasted(serve, resource, code, check):
+    def save(**edits):
+        server, world = serve(**edits)
+        exec(f"{code}; score = 7", {"it": resource}, vars(server))
+        return world.capture({})
+
+    with pytest.raises(UsageError) as raised:
+        save()
+    assert "adapter" not in str(raised.value)
+    edits = pasted(str(raised.value))
+    data = save(**edits)
+    server, world = serve(**edits)
+    world.restore(data)
+    assert server.score == 7 and eval(check, vars(server))
+
+
+@pytest.mark.parametrize(
+    ("names", "advice"),
+    [('"listener"', 'remove stored(server, "listener") from'), ('"listener", "score"', 'remove "listener" from')],
+)
+def test_a_resource_that_stored_names_must_be_removed_there(serve, resource, names, advice):
+    server, world = serve(declared=f"stored(server, {names})")
+    server.listener = resource
+    with pytest.raises(UsageError, match=re.escape(advice)):
+        world.capture({})
+
+
+def test_the_advice_includes_the_modules_whose_classes_appear_later(start, monkeypatch):
+    module_of(monkeypatch, "class Shot: pass", "shots")
+    module_of(monkeypatch, "class Sunk(Exception): pass", "errors")
+    module_of(monkeypatch, "import errors, shots, rich.console\nclass Ship: pass", "ships")
+    value = "[lib('ships').Ship()]"
+    edits = pasted(advice_for(start, value))
+    assert edits["entries"] == "ships, shots"
+    assert start(value, **edits)("it.append(lib('shots').Shot()) or len(it)") == 2
