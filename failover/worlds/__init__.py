@@ -37,7 +37,7 @@ with the code of its form, which is its class and the names of its attributes. T
 - A `static` part, such as a map, goes into a separate section, which is encoded again only after it has changed.
 
 The writer reuses the previous encoding's codes (`Numbering`), so a small change to the world changes few bytes,
-and the caller can send a delta. It stops at the first problem, and a slower walk then explains all of them.
+and the caller can send a delta. It stops once the world cannot fit. A slower walk explains any other problem.
 
 # Restoring
 

@@ -10,11 +10,17 @@ from typing import Any
 from failover import UsageError
 from failover.logs import player_logger
 from failover.worlds.advice.problems import Survey
-from failover.worlds.annotated.conversion import Converter, Mismatch, Plain, decode_untrusted
-from failover.worlds.annotated.encoder import CachingEncoder
+from failover.worlds.annotated.conversion import (
+    Converter,
+    Mismatch,
+    Plain,
+    decode_untrusted,
+    encode,
+    encode_bounded,
+)
 from failover.worlds.annotated.layout_search import find_layout
 from failover.worlds.annotated.layouts import Layout
-from failover.worlds.annotated.shapes import UnsupportedType, combined, too_large
+from failover.worlds.annotated.shapes import TooLarge, UnsupportedType, combined, too_large
 from failover.worlds.codec import WorldCodec
 from failover.worlds.constants.guard import Constants
 from failover.worlds.format import STATE_MAX, Unreadable, is_object_graph
@@ -70,7 +76,6 @@ class AnnotatedCodec(WorldCodec):
 
         Threads can share it, because it is replaced as a whole, and plain data never changes.
         """
-        self._encoder = CachingEncoder()
         self._warnings = SharingWarnings(model.name)
 
     def restore(
@@ -87,15 +92,18 @@ class AnnotatedCodec(WorldCodec):
     def capture(self, world: World) -> bytes:
         """Check the state against its annotation, and encode it."""
         state = world.state
+        size_max = None if self._is_legacy else STATE_MAX
 
         def on_shared(first: str, second: str) -> None:
             self._warnings.report(first, second, lambda: f". {self._suggestion(state)}")
 
         try:
-            plain = self.converter.dump(state, on_shared)
+            plain = self.converter.dump(state, on_shared, size_max=size_max, skips_ints=True)
+            data = encode(plain) if size_max is None else encode_bounded(plain, size_max)
+        except TooLarge as error:
+            raise TooLarge(error.problem, "state") from None
         except Mismatch as error:
             raise self._explained(error, state) from None
-        data = self._encoder.encode(plain)
         if len(data) > STATE_MAX and not self._is_legacy:
             raise too_large("state", len(data), STATE_MAX)
         self._last = data, plain
@@ -126,7 +134,7 @@ class AnnotatedCodec(WorldCodec):
 
     def _suggestion(self, sample: object) -> str:
         catalog = self.model.new_catalog(())
-        entries = ", ".join(Survey(catalog, Constants(catalog), {"state": sample}).entries)
+        entries = ", ".join(Survey(catalog, Constants(catalog), {"state": sample}, is_brief=True).entries)
         return f"To store the objects as they are, add this line to {self.model.name}: state_types = [{entries}]"
 
 

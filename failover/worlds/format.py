@@ -31,8 +31,8 @@ from typing import Any, NamedTuple, NoReturn
 import cbor2
 
 from failover.worlds.annotated import shapes
-from failover.worlds.annotated.conversion import encode
-from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.annotated.conversion import encode, encode_bounded
+from failover.worlds.annotated.shapes import Mismatch, too_large
 
 STATE_MAX = 10_000_000
 """The size limit, in bytes, for the encoded state."""
@@ -50,7 +50,8 @@ STATIC_ROW = encode([])
 _FORMAT_MAX = 3
 _SECTIONS_START = encode([LINK, 3, b"", b""])[:-2]
 _LARGE = cbor2.CBORSimpleValue(0)
-_MAY_BE_LARGE = re.compile(rb"[\xc2\xc3][\x49-\x5b]")  # CBOR's tag for a big integer, and the start of its bytes
+_MAY_BE_LARGE = re.compile(rb"\xc2[\x49-\x5b]"), re.compile(rb"\xc3[\x49-\x5b]")
+"""CBOR's tags for a big integer, and the start of its bytes. A literal prefix makes a search much faster."""
 
 
 class Unreadable(Mismatch):
@@ -115,8 +116,9 @@ def is_too_large(number: int) -> bool:
 def encode_tables(tables: Tables) -> bytes:
     """Encode a state, and consume `tables`. Raises Mismatch or UnicodeEncodeError."""
     integers: list[bytes] = []
-    values = encode(tables.values)
-    if _MAY_BE_LARGE.search(values) and (integers := _take_large_integers(tables.values)):
+    values = encode_bounded(tables.values, STATE_MAX)
+    may_be_large = any(pattern.search(values) for pattern in _MAY_BE_LARGE)
+    if may_be_large and (integers := _take_large_integers(tables.values)):
         values = encode(tables.values)
     version = 2 if tables.has_variables else 1
     data = encode([LINK, version, encode(tables.forms), encode(tables.links), encode(integers), values])
@@ -209,7 +211,7 @@ def malformed(reason: str) -> Mismatch:
 
 def _check_size(data: bytes) -> None:
     if len(data) > STATE_MAX:
-        raise Mismatch(f"is too large: {len(data):,} bytes, and the limit is {STATE_MAX:,}")
+        raise too_large("", len(data), STATE_MAX)
 
 
 def _decode_array(data: bytes, *allowed: type) -> tuple[Any, ...]:

@@ -14,7 +14,7 @@ from failover.logs import player_logger
 from failover.worlds.advice.problems import Survey
 from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, thaw
 from failover.worlds.annotated.layouts import Layout
-from failover.worlds.annotated.shapes import combined, wrong
+from failover.worlds.annotated.shapes import TooLarge, combined, wrong
 from failover.worlds.annotated_codec import AnnotatedCodec, earlier_codec
 from failover.worlds.codec import WorldCodec
 from failover.worlds.constants.guard import Constants
@@ -229,6 +229,8 @@ class GraphCodec(WorldCodec):
         root = [world.state, world.variables] if self.variables else world.state
         try:
             return self._write_root(root, previous, has_variables=bool(self.variables))
+        except TooLarge as error:
+            raise error.inside("state") from None
         except Exception as error:
             roots = {"state": world.state} | world.variables
             survey = Survey(self.catalog, self.constants, roots)

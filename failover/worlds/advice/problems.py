@@ -1,6 +1,6 @@
 """Lists everything in a state that cannot be stored, each with its path and its remedy.
 
-The writer stops at the first problem and tracks no paths, so that it stays fast. This module then walks the state
+The writer keeps only one error and tracks no paths, so that it stays fast. This module then walks the state
 again. It also enters the classes that are not listed yet, so that one round of edits fixes everything.
 It stops at an object of another library that listing cannot fix, because the author cannot act on its insides.
 """
@@ -23,7 +23,7 @@ from typing import Any
 from failover.worlds.advice.paths import item_steps
 from failover.worlds.advice.suggestions import Source, Suggester, is_stateless, public_name
 from failover.worlds.annotated.conversion import Converter
-from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.annotated.shapes import Mismatch, TooLarge
 from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.handles import HANDLES
@@ -33,8 +33,13 @@ from failover.worlds.constants.guard import Constants
 from failover.worlds.declarations import Stored
 from failover.worlds.failures import describe
 from failover.worlds.format import ATOMS, INTEGER_BITS_MAX, OBJECTS_MAX, is_too_large
+from failover.worlds.graph.budget import Budget
 
 _PATH_MAX = 160
+_FURTHER_VALUES_MAX = 100_000
+"""How many more values are visited after the first problem. An unlisted class can hide a state of any size."""
+_FURTHER_ITEMS_MAX = 10_000
+"""How many of those can be the items of one container."""
 _TEXT = Converter(str, "")
 
 
@@ -59,9 +64,13 @@ class Survey:
 
     Args:
         roots: The state and the stored variables, by name.
+        is_brief: Whether the walk is limited from the start, and not only after the first problem.
     """
 
-    def __init__(self, catalog: Catalog, constants: Constants, roots: dict[str, object]) -> None:
+    def __init__(
+        self, catalog: Catalog, constants: Constants, roots: dict[str, object], *, is_brief: bool = False
+    ) -> None:
+        self._is_brief = is_brief
         self._catalog = catalog
         self._constants = constants
         self._roots = roots
@@ -84,6 +93,9 @@ class Survey:
         self._problems: dict[str, Mismatch] = {}
         self.entries: dict[str, None] = {}
         """The source code of what must be added to `state_types`, in order."""
+        self._valid_strings: set[str] = set()
+        self._budget = Budget()
+        self._values_left = _FURTHER_VALUES_MAX
         queue = deque((root, _Place(name)) for name, root in roots.items())
         seen: dict[int, object] = {}
         while queue and len(seen) <= OBJECTS_MAX:
@@ -92,7 +104,10 @@ class Survey:
                 self._check_atom(value, place)
             elif id(value) not in seen:
                 seen[id(value)] = value
-                queue.extend(self._visit(value, place))
+                parts = list(self._visit(value, place))
+                queue += parts
+                if self._problems or self._is_brief:
+                    self._values_left -= len(parts)
                 if type(value) not in self._kinds or type(value) in self._opaque:
                     del seen[id(value)]  # each attribute that holds it needs its own remedy
 
@@ -199,9 +214,10 @@ class Survey:
     def _check_atom(self, value: Any, place: _Place) -> None:
         if type(value) is int and is_too_large(value):
             self._report(place, f"has more than {INTEGER_BITS_MAX:,} bits; store it as bytes")
-        elif type(value) is str:
+        elif type(value) is str and not value.isascii() and value not in self._valid_strings:
             try:
                 _TEXT.dump(value)
+                self._valid_strings.add(value)
             except Mismatch as error:
                 self._report(place, error.problem)
 
@@ -393,6 +409,8 @@ class Survey:
         self._report(place, f"{problem}; {remedy}{alternative}", None if is_likely_state else entry)
 
     def _parts(self, kind: Kind, value: Any, place: _Place) -> Iterator[tuple[Any, _Place]]:
+        if self._values_left <= 0:
+            return
         for name, item in _stored_attributes(kind, value).items():
             inner = place.inside(f".{name}", kind, name)
             inner = replace(inner, container=type(item) if type(item) in (list, dict, set) else None)
@@ -405,7 +423,10 @@ class Survey:
             else:
                 yield item, inner
         try:
-            items = kind.items(value)
+            items = self._budget.take_items(kind, value)
+        except TooLarge as error:
+            self._report(_Place("state"), error.problem)
+            self._values_left = 0
         except Mismatch as error:
             self._unsupported(kind.cls, place, error.problem)
         except Exception as error:
@@ -413,6 +434,10 @@ class Survey:
                 place, f"cannot be stored, because dumping a {kind.cls.__name__} raised {describe(error)}"
             )
         else:
+            if set(map(type, items)) == {int} and max(map(int.bit_length, items)) <= INTEGER_BITS_MAX:
+                return
+            if self._problems or self._is_brief:  # a dict's items must stay in pairs
+                items = items[: _FURTHER_ITEMS_MAX + len(items) % 2]
             for item, step in zip(items, item_steps(kind, items), strict=True):
                 yield item, place.inside(step)
 

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
-from itertools import chain, repeat
-from operator import attrgetter, itemgetter
+from itertools import repeat
+from operator import itemgetter
 from typing import Any
 
 from failover.worlds.annotated.shapes import Shape
@@ -34,15 +34,19 @@ def bulk_converter(shape: Shape, *, is_loading: bool, is_trusted: bool) -> Bulk:
     def dump(values: Sequence[Any]) -> list[Any] | None:
         if not _all_are(cls, values):
             return None
-        records: list[Any] = list(map(dict.copy, map(attrgetter("__dict__"), values)))
+        records: list[Any] = [each.__dict__.copy() for each in values]
         if not set(map(tuple, records)) <= {tuple(fields)}:
             return None
         is_valid = all(_all_are(kind, list(map(itemgetter(name), records))) for name, kind in fields.items())
         return records if is_valid else None
 
     def copy(records: Sequence[Any]) -> list[Any]:
-        values = list(map(object.__new__, repeat(cls, len(records))))
-        deque(map(object.__setattr__, values, repeat("__dict__"), map(dict.copy, records)), maxlen=0)
+        values: list[Any] = list(map(object.__new__, repeat(cls, len(records))))
+        if cls.__setattr__ is object.__setattr__:  # an assignment is faster than a call
+            for value, record in zip(values, records, strict=True):
+                value.__dict__ = record.copy()
+        else:
+            deque(map(object.__setattr__, values, repeat("__dict__"), map(dict.copy, records)), maxlen=0)
         return values
 
     return dump if not is_loading else copy if is_trusted else lambda values: None
@@ -54,7 +58,14 @@ def has_slots(kind: type) -> bool:
 
 
 def _are_rows(kind: type, rows: Sequence[Any]) -> bool:
-    return _all_are(list, rows) and _all_are(kind, list(chain.from_iterable(rows)))
+    return _all_are(list, rows) and _all_are(kind, _flattened(rows))
+
+
+def _flattened(rows: Iterable[Iterable[Any]]) -> list[Any]:
+    items: list[Any] = []
+    for row in rows:
+        items += row
+    return items
 
 
 def _all_are(kind: type, values: Iterable[Any]) -> bool:

@@ -27,6 +27,7 @@ from failover.machines.coding import REFUSED_TAGS
 from failover.worlds.annotated import interruptible
 from failover.worlds.annotated.adapting import Adapter
 from failover.worlds.annotated.bulk import bulk_converter, has_slots
+from failover.worlds.annotated.census import take_census
 from failover.worlds.annotated.labels import labeled
 from failover.worlds.annotated.layouts import Layout, layout_of
 from failover.worlds.annotated.mismatches import find_mismatches
@@ -34,12 +35,15 @@ from failover.worlds.annotated.shapes import (
     ANY,
     ATOMS,
     DEPTH_MAX,
+    FLOAT_BITS_MAX,
+    SIZE_MARGIN,
     IsSubclass,
     Mismatch,
     NeedsAnnotation,
     Plain,
     Shape,
     check_depth,
+    far_too_large,
     hashed,
     parse,
     type_hints,
@@ -83,21 +87,39 @@ class Converter:
         self._dump, self._load = self._dumper.compile(self.root), self._loader.compile(self.root)
         self._copy = _Compiler(self._dumper, is_trusted=True).compile(self.root)
         self._checks_dumps = not is_legacy and any(map(_may_not_load, self.root.walk()))
+        self._encodes_in_dump = self._checks_dumps or any(each.kind == "set" for each in self.root.walk())
 
-    def dump(self, value: Any, on_shared: Callable[[str, str], None] | None = None) -> Plain:
+    def dump(
+        self,
+        value: Any,
+        on_shared: Callable[[str, str], None] | None = None,
+        *,
+        size_max: int | None = None,
+        skips_ints: bool = False,
+    ) -> Plain:
         """Return `value` as plain data. Raises Mismatch if it does not match the annotation.
 
         `on_shared` receives two paths of each mutable object that appears more than once. Paths that differ from
         an earlier pair only in their indexes are not reported.
+
+        With `size_max`, a value that would be far larger raises TooLarge before it is copied. The caller must
+        still check the exact size. Protocol 1 passes None, because its replicated messages contain that size.
+        A caller that uses `encode_bounded` can pass `skips_ints`, which saves a tenth of a large state's time.
         """
+        mutable = None
         try:
+            if size_max is not None and value is not None:
+                skips_ints = skips_ints and not self._encodes_in_dump
+                mutable = take_census(self.root, value, size_max, skips_ints)
             plain = Plain(self._dump(value, 0))
         except Mismatch as error:
             raise self._explained(error.inside(self.name)) from None
         if self._checks_dumps:
             self.copy(self._build(decode_untrusted, encode(plain)))
         if on_shared is not None:
-            report_shared(self.root, value, self.name, on_shared)
+            if mutable is None:
+                mutable = take_census(self.root, value, sys.maxsize, skips_ints=True)
+            report_shared(mutable, value, self.name, on_shared)
         return plain
 
     def problems(self, value: Any) -> list[Mismatch]:
@@ -214,7 +236,32 @@ def _thaw(data: Any, sequence: type) -> Any:
 
 def encode(data: object) -> bytes:
     """Encode plain data as CBOR."""
-    return interruptible.dumps(data)
+    return interruptible.call(cbor2.dumps, data)
+
+
+def encode_bounded(data: object, size_max: int) -> bytes:
+    """Like `encode`, but raise TooLarge at `SIZE_MARGIN` beyond a limit. Out of memory, cbor2 would abort."""
+    file = _BoundedFile(size_max)
+    interruptible.call(cbor2.dump, data, file)
+    return b"".join(file.chunks)
+
+
+class _BoundedFile:
+    """Receives the encoder's output, a few kilobytes at a time."""
+
+    def __init__(self, size_max: int) -> None:
+        self.chunks: list[bytes] = []
+        self._size = 0
+        self._size_max = size_max
+
+    def writable(self) -> bool:
+        return True
+
+    def write(self, data: bytes) -> None:
+        self._size += len(data)
+        if self._size > self._size_max + SIZE_MARGIN:
+            raise far_too_large(self._size_max)
+        self.chunks.append(data)
 
 
 def decode_untrusted(data: bytes) -> Any:
@@ -512,7 +559,7 @@ class _Compiler:
         if kind in _ATOMS:
             return value
         if kind is str:
-            return _convert_str(value, depth)
+            return value if value.isascii() else _convert_str(value, depth)
         check_depth(depth)
         convert, depth = self._convert_unannotated, depth + 1
         # Inside a tag, cbor2 decodes lists as tuples, and dicts as immutable mappings.
@@ -550,7 +597,7 @@ def _atom(kind: type) -> Convert:
     def convert(value: Any, depth: int) -> Any:
         if type(value) is kind:
             return value
-        if kind is float and type(value) is int and value.bit_length() < 1000:
+        if kind is float and type(value) is int and value.bit_length() <= FLOAT_BITS_MAX:
             return float(value)
         raise wrong(
             "None" if kind is type(None) else "an int" if kind is int else f"a {kind.__name__}", value, kind

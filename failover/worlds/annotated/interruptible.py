@@ -1,22 +1,24 @@
 """Encodes CBOR in the game's own thread without losing a Ctrl+C.
 
-For each list, cbor2 6.3 makes an `isinstance` check that runs Python code, and so may run a signal handler. It
-passes any exception from that check to `sys.unraisablehook`, and continues. A game that saves in every frame would
-therefore sometimes ignore Ctrl+C.
+For each tag, named tuple and simple value, cbor2 6.4 makes an `isinstance` check that runs Python code, and so may
+run a signal handler. It passes any exception from that check to `sys.unraisablehook`, and continues. An
+unannotated tuple is stored as a tag, so a game that publishes one in every frame would sometimes ignore Ctrl+C.
 """
 
 from __future__ import annotations
 
 import sys
 import threading
+from collections.abc import Callable
+from typing import Any, TypeVar
 
-import cbor2
+T = TypeVar("T")
 
 
-def dumps(value: object) -> bytes:
-    """Like `cbor2.dumps`, but raise any `KeyboardInterrupt` or `SystemExit` that it has swallowed."""
+def call(encoder: Callable[..., T], *args: Any) -> T:
+    """Call a function of cbor2, and raise any `KeyboardInterrupt` or `SystemExit` that it has swallowed."""
     if threading.get_ident() != threading.main_thread().ident:  # signal handlers run only in the main thread
-        return cbor2.dumps(value)
+        return encoder(*args)
     interrupts: list[BaseException] = []
     previous_hook = sys.unraisablehook
 
@@ -28,7 +30,7 @@ def dumps(value: object) -> bytes:
 
     try:
         sys.unraisablehook = keep_interrupt
-        return cbor2.dumps(value)
+        return encoder(*args)
     finally:
         sys.unraisablehook = previous_hook
         if interrupts:

@@ -20,6 +20,12 @@ from failover import UsageError
 DEPTH_MAX = 32
 """How deeply dataclasses and unannotated containers may be nested. The limit also stops reference cycles."""
 
+SIZE_MARGIN = 100_000
+"""Encoding stops this many bytes beyond a limit. Up to there, the error can give the exact size and the field."""
+
+FLOAT_BITS_MAX = 999
+"""An integer of up to this many bits is accepted for a float."""
+
 ATOMS = (type(None), bool, int, float, bytes)
 """The types whose values need no check beyond their type. Strings must also be valid Unicode."""
 
@@ -58,6 +64,10 @@ class UnsupportedType(Mismatch):
 
 class TooDeep(Mismatch):
     """A value is nested too deeply, or contains itself."""
+
+
+class TooLarge(Mismatch):
+    """A value exceeds a limit, so searching it for further problems could take any amount of time."""
 
 
 class IsSubclass(Mismatch):
@@ -299,7 +309,14 @@ def wrong(wanted: str, value: object, *classes: Any) -> Mismatch:
 
 def too_large(name: str, size: int, limit: int) -> Mismatch:
     """Return the error for a value whose encoding exceeds a limit."""
-    return Mismatch(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)
+    return TooLarge(f"is too large: {size:,} bytes, and the limit is {limit:,}", name)
+
+
+def far_too_large(limit: int) -> Mismatch:
+    """Return the error for a value whose encoding was abandoned."""
+    return TooLarge(
+        f"is too large: it exceeds the limit of {limit:,} bytes; a repeated value can count each time it appears"
+    )
 
 
 def combined(name: str, problems: list[Mismatch], advice: str = "") -> Mismatch:

@@ -14,10 +14,12 @@ from itertools import chain, islice
 from typing import Any
 
 from failover.worlds.annotated.shapes import Mismatch
-from failover.worlds.format import ATOMS
+from failover.worlds.format import ATOMS, STATE_MAX
 
 _OUTLINE_DEPTH = 3
 _OUTLINE_WIDTH = 16
+_OUTLINES_SIZE_MAX = 5 * STATE_MAX
+"""The `repr` of a byte has up to four characters, so only members that share a long value can exceed this."""
 
 
 @dataclass(frozen=True)
@@ -99,10 +101,17 @@ def _fill_deque(value: Any, items: Iterable[Any]) -> None:
 def _sorted(members: Iterable[Any]) -> list[Any]:
     """Sort the members of a set, whose own order varies by process, and would make the next delta large."""
     items = list(members)
-    if len(items) > 1:
-        is_comparable = set(map(type, items)) in ({int}, {str})
-        items.sort(key=None if is_comparable else _outline)
-    return items
+    if len(items) < 2 or set(map(type, items)) in ({int}, {str}):
+        items.sort()
+        return items
+    size = 0
+    outlines = []
+    for outline in map(_outline, items):
+        size += len(outline)
+        if size > _OUTLINES_SIZE_MAX:
+            return items  # any order is valid, and the writer decides whether they fit
+        outlines.append(outline)
+    return [items[at] for at in sorted(range(len(items)), key=outlines.__getitem__)]
 
 
 def _outline(value: Any, depth: int = _OUTLINE_DEPTH) -> str:

@@ -5,16 +5,23 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import count, filterfalse, repeat
+from operator import length_hint
 from typing import Any, NamedTuple
 
-from failover.worlds.annotated.shapes import DEPTH_MAX, Mismatch
+from failover.worlds.annotated.shapes import DEPTH_MAX, TooLarge
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.handles import HANDLES
 from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.constants.guard import Constants
 from failover.worlds.format import ATOMS, LINK, OBJECTS_MAX, STATIC_ROW, Numbering, Tables, encode_tables
+from failover.worlds.graph.budget import Budget
+from failover.worlds.graph.nodes import too_deep
 
 _COLLISIONS_MAX = 1_000
+_BUILT_IN = frozenset((list, dict, tuple, set))
+_SHORT = 1_000
+"""Shorter built-in containers are counted only with their level, because copying them multiplies nothing."""
+_NUMBERS = ATOMS - {str, bytes}
 
 
 class Written(NamedTuple):
@@ -46,6 +53,8 @@ def write(
 ) -> Written:
     """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why.
 
+    TooLarge takes precedence over other errors, because `Survey` is too slow for such a state.
+
     Args:
         static_rows: The row of each object that is already in the static section, by `id`.
     """
@@ -54,25 +63,60 @@ def write(
     links: list[int] = []
     values: list[Any] = []
     rows = [state]
+    budget = Budget()
+    depth = 0
     while rows:  # one level of the graph at a time
-        level = {}
-        if not ATOMS.issuperset(map(type, rows)):
-            for at in [at for at, value in enumerate(rows) if type(value) not in ATOMS]:
-                value = rows[at]
-                rows[at] = LINK
-                key = id(value)
-                links.append(key)
-                if key not in seen:
-                    seen[key] = level[key] = value
-        if len(seen) > OBJECTS_MAX:
-            raise Mismatch(f"is too large: it has more than {OBJECTS_MAX:,} objects and containers")
-        values += rows
+        budget.spend(len(rows))
+        level = _append_rows(rows, values, links, seen, budget)
         rows = writer.rows_of(level)
+        depth += 1
+        if depth > 2 * DEPTH_MAX and depth.bit_count() == 1:  # rarely, so that a long linked list stays cheap
+            _check_tuples(writer.immutable, seen)
 
     numbers = _number_shared(links, previous.numbers) if len(links) > len(seen) else {}
-    tables = Tables(writer.codes.table(), list(map(numbers.get, links, repeat(0))), values, has_variables)
-    is_delicate = writer.is_delicate or _may_be_too_deep(writer.immutable)
-    return Written(encode_tables(tables), Numbering(dict(writer.codes), numbers), is_delicate, seen)
+    link_numbers = list(map(numbers.get, links, repeat(0))) if numbers else [0] * len(links)
+    tables = Tables(writer.codes.table(), link_numbers, values, has_variables)
+    data = encode_tables(tables)
+    if writer.error is not None:
+        raise writer.error
+    is_delicate = writer.is_delicate or _nests(writer.immutable, DEPTH_MAX - 2)  # it lacks the innermost value
+    return Written(data, Numbering(dict(writer.codes), numbers), is_delicate, seen)
+
+
+def _append_rows(
+    rows: list[Any], values: list[Any], links: list[int], seen: dict[int, Any], budget: Budget
+) -> dict[int, Any]:
+    """Append rows to `values`, with links in place of objects, and return the new objects. Raises TooLarge.
+
+    The encoder stops at the limit by itself, but only after it has copied a whole string, so those count here.
+    """
+    level: dict[int, Any] = {}
+    if _NUMBERS.issuperset(map(type, rows)):
+        values += rows
+        return level
+    if ATOMS.issuperset(map(type, rows)):
+        budget.spend(sum(map(length_hint, rows)))
+        values += rows
+        return level
+    text_size = 0
+    for value in rows:
+        cls = type(value)
+        if cls is int:
+            values.append(value)
+        elif cls in ATOMS:
+            values.append(value)
+            if cls is str or cls is bytes:
+                text_size += len(value)
+        else:
+            values.append(LINK)
+            key = id(value)
+            links.append(key)
+            if key not in seen:
+                seen[key] = level[key] = value
+                if len(seen) > OBJECTS_MAX:
+                    raise TooLarge(f"is too large: it has more than {OBJECTS_MAX:,} objects and containers")
+    budget.spend(text_size)
+    return level
 
 
 class _Codes(dict[bytes, int]):
@@ -102,6 +146,9 @@ class _RowWriter:
         self._catalog = catalog
         self._constants = constants
         self.codes = _Codes(previous_codes)
+        self._budget = Budget()
+        self.error: Exception | None = None
+        """Why the first object that could not be stored was skipped."""
         self.is_delicate = False
         self.immutable: dict[int, Iterable[Any]] = {}
         """The items of the tuples and other such values that may hold objects, by `id`."""
@@ -119,37 +166,49 @@ class _RowWriter:
         last_names: list[str] = []
         last_code = 0
         for key, value in objects.items():
-            if key in named:
-                self._constants.check(value)
-                rows.append(codes[named[key]])
-                continue
-            if key in static_rows:
-                rows += codes[STATIC_ROW], static_rows[key]
-                continue
-            if type(value) is last_class and [*value.__dict__] == last_names:
-                rows.append(last_code)
-                rows += value.__dict__.values()
-                continue
-            kind = kinds.get(type(value)) or HANDLES[type(value)]
-            form, attributes = kind.split(value)
-            rows.append(codes[form])
-            rows += attributes
-            codec = kind.codec
-            if codec is not None:
-                items = kind.items(value)
-                rows.append(len(items))
-                rows += items
-                if codec.make is not None and codec.takes_objects and not ATOMS.issuperset(map(type, items)):
-                    self.immutable[key] = items
-                elif kind.tuple_fields:
-                    self.immutable[key] = attributes
-                if (codec.keys or codec.is_shallow) and not self.is_delicate:
-                    self.is_delicate = catalog.is_delicate(codec, items) or _has_many_collisions(codec, items)
-            elif not kind.slots and kind.dict_of and type(attributes) is not list:  # nothing was left out
-                last_class = kind.cls
-                last_names = [*value.__dict__]
-                last_code = codes[form]
+            try:
+                if key in named:
+                    self._constants.check(value)
+                    rows.append(codes[named[key]])
+                    continue
+                if key in static_rows:
+                    rows += codes[STATIC_ROW], static_rows[key]
+                    continue
+                if type(value) is last_class and [*(fields := value.__dict__)] == last_names:
+                    rows.append(last_code)
+                    rows += fields.values()
+                    continue
+                kind = kinds.get(type(value)) or HANDLES[type(value)]
+                form, attributes = kind.split(value)
+                rows.append(codes[form])
+                rows += attributes
+                codec = kind.codec
+                if codec is not None:
+                    if type(value) in _BUILT_IN and len(value) < _SHORT and not codec.is_custom:
+                        items = codec.items(value)
+                    else:
+                        items = self._budget.take_items(kind, value)
+                    rows.append(len(items))
+                    rows += items
+                    if codec.make is not None and codec.takes_objects and not ATOMS.issuperset(map(type, items)):
+                        self.immutable[key] = items
+                    elif kind.tuple_fields:
+                        self.immutable[key] = attributes
+                    if (codec.keys or codec.is_shallow) and not self.is_delicate:
+                        self.is_delicate = catalog.is_delicate(codec, items) or _has_many_collisions(codec, items)
+                elif not kind.slots and kind.dict_of and type(attributes) is not list:  # nothing was left out
+                    last_class = kind.cls
+                    last_names = [*value.__dict__]
+                    last_code = codes[form]
+            except Exception as error:
+                self._skip(error)
         return rows
+
+    def _skip(self, error: Exception) -> None:
+        if isinstance(error, TooLarge):
+            raise error
+        if self.error is None:
+            self.error = error
 
 
 def _has_many_collisions(codec: TypeCodec, items: Sequence[Any]) -> bool:
@@ -160,9 +219,17 @@ def _has_many_collisions(codec: TypeCodec, items: Sequence[Any]) -> bool:
     return len(keys) - len(set(map(hash, keys))) > _COLLISIONS_MAX
 
 
-def _may_be_too_deep(immutable: dict[int, Iterable[Any]]) -> bool:
+def _check_tuples(immutable: dict[int, Iterable[Any]], objects: dict[int, Any]) -> None:
+    """Refuse a chain of tuples that the trial would refuse, without following it to its end."""
+    tuples = {key: items for key, items in immutable.items() if type(objects[key]) is tuple}
+    if _nests(tuples, 2 * DEPTH_MAX):
+        raise TooLarge(too_deep().problem)
+
+
+def _nests(immutable: dict[int, Iterable[Any]], depth: int) -> bool:
+    """Return whether one of these values is `depth` levels inside another."""
     level = set(immutable)
-    for _ in range(DEPTH_MAX - 2):  # the innermost value is not in `immutable`
+    for _ in range(depth):
         if not level:
             break
         level = {id(item) for key in level for item in immutable[key] if id(item) in immutable}

@@ -11,9 +11,11 @@ from __future__ import annotations
 import ctypes
 import gc
 import marshal
+import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from itertools import chain, cycle, islice
+from operator import length_hint
 from typing import Any, NamedTuple
 
 from failover.worlds.catalog import libraries
@@ -22,7 +24,7 @@ from failover.worlds.catalog.classes import has_cached_property
 from failover.worlds.catalog.handles import HANDLES
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.catalog.snapshots import lasting_attributes
-from failover.worlds.format import ATOMS, OBJECTS_MAX
+from failover.worlds.format import ATOMS, OBJECTS_MAX, STATE_MAX
 
 BATCH_SIZE = 500
 """This many objects stay in the processor's cache while they are compared."""
@@ -158,7 +160,19 @@ class ChangeWatch:
         return [_Batch(values, lambda some: _probe_instances(kind, some), fallback)]
 
     def _probe_description(self, values: Sequence[Any]) -> _Probe:
-        return lambda: _Signature((_exact_bytes(list(map(self._describe, values))),))
+        size_max = sys.maxsize
+
+        def probe() -> _Signature:
+            nonlocal size_max
+            descriptions = list(map(self._describe, values))
+            # Growth proves a change, and the encoding of a string that is now repeated might not fit in memory.
+            size = sum(map(length_hint, chain.from_iterable(descriptions)))
+            if size > size_max:
+                return _Signature(())
+            size_max = min(size_max, size + STATE_MAX)
+            return _Signature((_exact_bytes(descriptions),))
+
+        return probe
 
     def _describe(self, root: object) -> list[object]:
         """Return what an object holds as plain data, including any new objects that an adapter's `dump` makes."""

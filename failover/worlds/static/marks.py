@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import typing
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from failover.worlds.advice.paths import Step, Tree
+from failover.worlds.annotated.shapes import TooLarge
 from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.snapshots import inspected_kind
 from failover.worlds.declarations import Static
 from failover.worlds.environment.variables import prefix_of
-from failover.worlds.format import ATOMS
+from failover.worlds.format import ATOMS, OBJECTS_MAX
+from failover.worlds.graph.budget import Budget
 
 
 class Marked(NamedTuple):
@@ -55,17 +57,36 @@ class StaticMarks:
         return found
 
     def find(self, root: object) -> list[Marked]:
-        """Return the marked values in a state, without looking inside them."""
+        """Return the marked values in a state, without looking inside them. Raises TooLarge."""
         found: list[Marked] = []
-        values: set[int] = set()
-
-        def follows(step: Step) -> bool:
-            if id(step.value) in values:
-                return False
-            for each in self.among([step.value]):
-                found.append(each)
-                values.add(id(each.value))
-            return True
-
-        Tree(self._catalog, [("state", root)], follows)
+        skipped = set(self._catalog.constants)
+        visited: list[Any] = []  # keeps an adapter's results alive, so that their ids stay unique
+        budget = Budget()
+        queue: deque[Iterable[Any]] = deque([[root]])
+        while queue:
+            for value in queue.popleft():
+                if type(value) in ATOMS or id(value) in skipped:
+                    continue
+                if len(visited) > OBJECTS_MAX:
+                    return found
+                skipped.add(id(value))
+                visited.append(value)
+                if type(value) in self._entries:
+                    marked = self.among([value])
+                    found += marked
+                    skipped.update(id(each.value) for each in marked)
+                queue.append(self._contents(value, budget))
         return found
+
+    def _contents(self, value: Any, budget: Budget) -> Iterable[Any]:
+        if type(value) is list or type(value) is tuple:
+            budget.spend(len(value))
+            return value
+        try:
+            if kind := inspected_kind(self._catalog, type(value)):
+                return [*kind.stored_attributes(value).values(), *budget.take_items(kind, value)]
+        except TooLarge:
+            raise
+        except Exception:  # `Survey` reports what cannot be stored
+            return ()
+        return ()

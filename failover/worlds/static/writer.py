@@ -75,20 +75,19 @@ class StaticWriter:
     def write(self, root: object, previous: Numbering, *, has_variables: bool) -> Written:
         """Like `writer.write`. The result has a `static` only if that section had to be encoded."""
         section = previous.static
-        if isinstance(section, StaticSection):
-            if not section.watch.has_changed():
-                written = self._write_rest(root, previous, section, has_variables)
-                if section.matches(self._marks.among(written.objects.values())):
-                    for constant in section.constants:
-                        self._constants.check(constant)
-                    self._rate.record_reuse()
-                    return written
-            if self._rate.record_change() and self._advice is not None:
-                self._advice.warn_of_changes(root, section.watch.first_changed())
+        if isinstance(section, StaticSection) and not section.watch.has_changed():
+            written = self._write_rest(root, previous, section, has_variables)
+            if section.matches(self._marks.among(written.objects.values())):
+                for constant in section.constants:
+                    self._constants.check(constant)
+                self._rate.record_reuse()
+                return written
         marked = self._marks.find(root)
         static = write(self._catalog, self._constants, [each.value for each in marked], section or Numbering())
-        section = StaticSection(self._catalog, marked, static)
-        written = self._write_rest(root, previous, section, has_variables)
+        written = self._write_rest(root, previous, StaticSection(self._catalog, marked, static), has_variables)
+        # The advice walks the whole state, so it waits until that is known to fit.
+        if isinstance(section, StaticSection) and self._rate.record_change() and self._advice is not None:
+            self._advice.warn_of_changes(root, section.watch.first_changed())
         return written._replace(static=static, is_delicate=written.is_delicate or static.is_delicate)
 
     def _write_rest(

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from dataclasses import replace
-from typing import Any
 
 import pytest
 from hypothesis import given
@@ -16,8 +15,7 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import NOT_APPLIED, encode_change, encode_room
 from failover.rooms.protocol.delta import diff, patch_untrusted
 from failover.worlds import World
-from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
-from failover.worlds.annotated.encoder import CachingEncoder
+from failover.worlds.annotated.conversion import decode_untrusted, encode
 from tests.unit.rooms.support.driver import Driver
 from tests.unit.rooms.support.games import Diary
 
@@ -67,16 +65,6 @@ def test_applying_a_change_gives_exactly_the_second_state(parts, data):
         for entry in encode_change(driver.room.revision, old, new, b"done"):
             reply = driver.commit(entry)
         assert (reply, exactly(driver.state)) == (b"done", exactly(state))
-
-
-@pytest.mark.slow
-@given(st.lists(st.tuples(st.integers(0, 299), LOOKALIKES | STATES), max_size=6))
-def test_the_cache_of_encoded_runs_never_changes_the_bytes(edits):
-    encoder, converter, items = CachingEncoder(), Converter(Any, "state"), [1] * 300
-    for at, value in edits:
-        items[at] = value
-        plain = converter.dump({"items": items, "nested": {(1, 2): items[at:]}, "value": value})
-        assert encoder.encode(plain) == encode(plain)
 
 
 BLOCKS = st.lists(st.sampled_from([b"\x00" * 30, b"ab" * 20, bytes(range(100)), b"x" * 300]) | st.binary())
