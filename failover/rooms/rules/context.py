@@ -158,7 +158,7 @@ class CallContext:
     def end(self, result: object = None) -> None:
         """See `GameContext.end`."""
         self._require_match("end")
-        plain = RESULT.dump(result)
+        plain = RESULT.dump(result, size_max=None if self._room.is_legacy else STATE_MAX)
         if (size := len(encode(plain))) > STATE_MAX:
             raise UsageError(
                 f"the result of the match is too large: {size:,} bytes, and the limit is {STATE_MAX:,}"

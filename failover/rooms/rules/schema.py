@@ -57,6 +57,7 @@ class Method:
 
     def __init__(self, name: str, function: Callable[..., Any], is_legacy: bool) -> None:
         self.name = name
+        self._dump_size_max = None if is_legacy else PAYLOAD_MAX
         self.is_lobby_move = hasattr(function, DURING_MATCH)
         self.during_match: bool = getattr(function, DURING_MATCH, True)
         parameters = list(inspect.signature(function).parameters.values())
@@ -81,7 +82,10 @@ class Method:
         except TypeError as error:
             raise Mismatch(str(error), f"{self.name}:") from None
         bound.apply_defaults()
-        plain = {name: self.arguments[name].dump(value) for name, value in bound.arguments.items()}
+        plain = {
+            name: self.arguments[name].dump(value, size_max=self._dump_size_max)
+            for name, value in bound.arguments.items()
+        }
         data = encode(plain)
         if len(data) > PAYLOAD_MAX:
             largest = max(plain, key=lambda name: len(encode(plain[name])))
@@ -104,7 +108,7 @@ class Method:
 
     def dump_result(self, value: object) -> Plain:
         """Check a move's return value, and convert it to plain data. Raises Mismatch."""
-        plain = self.result.dump(value)
+        plain = self.result.dump(value, size_max=self._dump_size_max)
         if plain is not None and (size := len(encode(plain))) > PAYLOAD_MAX:
             raise too_large(f"{self.name}: the return value", size, PAYLOAD_MAX)
         return plain
@@ -113,17 +117,18 @@ class Method:
 class Message:
     """Converts events or live values. Unlike the state, each is sent whole, and decoded by its recipients."""
 
-    def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int) -> None:
+    def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int, is_legacy: bool) -> None:
         declared = _declared_type(kind, attribute)
         self.converter = Converter(declared, name)
         self._name = name
         self._size_max = size_max
+        self._dump_size_max = None if is_legacy else size_max
         self._hint = f"; set {kind.__name__}.{attribute}" if declared is Any else ""
 
     def encode(self, value: object) -> bytes:
         """Check and encode a value. Raises Mismatch, which names the field."""
         try:
-            plain = self.converter.dump(value)
+            plain = self.converter.dump(value, size_max=self._dump_size_max)
         except NeedsAnnotation as error:
             raise Mismatch(error.problem + self._hint, error.path) from None
         return _encode_within(plain, self._name, self._size_max)
@@ -164,8 +169,8 @@ class Schema:
         self.observer = new_observer(self.codec)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
-        self.event = Message(kind, "event_type", "event", PAYLOAD_MAX)
-        self.live = Message(kind, "live_type", "live", LIVE_MAX)
+        self.event = Message(kind, "event_type", "event", PAYLOAD_MAX, is_legacy)
+        self.live = Message(kind, "live_type", "live", LIVE_MAX, is_legacy)
         self._warnings = SharingWarnings(kind.__name__)
         self.methods: dict[str, dict[str, Method]] = {"move": {}, "timer": {}}
         """The game's moves and timers, by role and name."""
@@ -265,7 +270,8 @@ class Schema:
     def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
         """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""
         assert self.lobby is not None
-        data = _encode_within(self.lobby.dump(lobby, self._warnings.report), "lobby", LOBBY_MAX)
+        plain = self.lobby.dump(lobby, self._warnings.report, size_max=None if self._is_legacy else LOBBY_MAX)
+        data = _encode_within(plain, "lobby", LOBBY_MAX)
         return dataclasses.replace(room, lobby=data, lobby_shape=self.lobby.shape)
 
     def store(self, room: RoomState, world: World) -> RoomState:
