@@ -24,7 +24,8 @@ from failover.worlds.environment.variables import StoredVariables
 VALUES_MAX = 100_000
 """How far the search for containers goes in each variable. Those that it finds are compared whole."""
 VALUES_PER_CHECK = 500
-"""A variable with ten times this many values is compared only in every tenth check, and so on."""
+PERIOD_MAX = 200
+"""A variable with ten times that many values is compared only in every tenth check, and so on up to this limit."""
 FULL_CHECKS = 100
 """The first checks compare everything, because a turn-based game may make no more than these."""
 
@@ -90,8 +91,7 @@ class SkippedVariables:
         if self._is_compared(value):
             snapshot = Snapshot(self._catalog, value, VALUES_MAX, enters_unlisted=True)
             if snapshot.can_change:
-                size = sum(len(each.items) + len(each.attributes) for each in snapshot.parts)
-                self._contents[name] = snapshot, 1 + (size + snapshot.cost) // VALUES_PER_CHECK
+                self._contents[name] = snapshot, min(1 + _size_of(snapshot) // VALUES_PER_CHECK, PERIOD_MAX)
 
     def _check_new(self, is_saved: IsSaved) -> Iterator[str]:
         for name, value in self._skipped().items():
@@ -167,6 +167,15 @@ class SkippedVariables:
 def is_random_source(cls: type) -> bool:
     """Return whether a class generates random numbers, which may just as well differ on the next host."""
     return cls.__module__ == "random" or cls.__module__.startswith("numpy.random")
+
+
+def _size_of(snapshot: Snapshot) -> int:
+    """Return how many values a comparison reads. An array is one byte string, and counts by its 8-byte words."""
+    size = snapshot.cost
+    for part in snapshot.parts:
+        size += len(part.items) + len(part.attributes)
+        size += sum(len(each) // 8 for each in part.items if type(each) is bytes)
+    return size
 
 
 def _is_function(value: object) -> bool:
