@@ -44,24 +44,6 @@ class Fingerprint(NamedTuple):
         """Both kinds of traits."""
         return _traits(self.labels) | _traits(self.numbers)
 
-    @property
-    def bytecode(self) -> bytes:
-        """The trait for the bytecode of a lambda or a closure, or b"" for any other constant."""
-        if self.class_name != _hash("function")[:_TRAIT_SIZE]:
-            return b""
-        return self.numbers[:_TRAIT_SIZE]
-
-    def may_recompile_to(self, newer: Fingerprint) -> bool:
-        """Return whether a later Python may give the same lambda or closure that fingerprint.
-
-        Numbers prove nothing, because 3.14 keeps small integers in the bytecode. There can also be more
-        labels, because 3.12 inlines comprehensions.
-        """
-        if not self.bytecode or not newer.bytecode:
-            return False
-        is_truncated = len(newer.labels) == _TRAITS_MAX * _TRAIT_SIZE
-        return is_truncated or _traits(self.labels) <= _traits(newer.labels)
-
     def similarity(self, other: Fingerprint) -> tuple[bool, int, int]:
         """Return a value that is greater the more likely it is that one is an edited version of the other."""
         return (
@@ -212,8 +194,7 @@ def _function_parts(function: types.FunctionType) -> list[tuple[Any, Any]]:
     parts: list[tuple[Any, Any]] = [("name", function.__name__)]
     if "<" not in function.__qualname__:
         return parts
-    # The name does not identify a lambda or a closure. These parts depend on the version of Python, but released
-    # programs compare their hashes, so they must stay. `Fingerprint.bytecode` relies on their order.
+    # The name does not identify a lambda or a closure. Under another version of Python, these count as edited.
     code = function.__code__
     parts.append(("code", code.co_code))
     parts += [("uses", each) for each in (*code.co_names, *code.co_consts)]

@@ -17,6 +17,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
+from types import FunctionType
 from typing import Any, NamedTuple
 
 from failover import MalformedBytes
@@ -212,20 +213,25 @@ class Resolver:
 
     def _follow_peer(self, name: str, saved: Identity) -> list[Any]:
         """Return the constant at the same position, key or name, or nothing if that may be another one."""
+        # Its keys in other tables prove nothing, because they can depend on the screen too.
+        variables = [each for each in saved.names if not each.endswith("]")]
         table = name.rpartition("[")[0]
         if table in saved.indexes:
             edit = self._edits.get(table)
             if edit is None or not edit.may_be_same_table:
                 return []
-            found = [self._catalog.tables[table][saved.indexes[table]]]
+            index = saved.indexes[table]
+            found = [self._catalog.tables[table][index]]
+            # A screen changes numbers, but does not turn "sword" into "shield". Python changes a lambda's labels.
+            has_only_labels = saved.is_distinctive and not variables and type(found[0]) is not FunctionType
+            if has_only_labels and edit.has_moved_labels(index):
+                return []
         elif is_numbered(name) and saved.is_distinctive and saved.contents in self._current.by_contents:
             return []  # the record lacks the rest of a dict, so this is the only sign of a permutation
         else:
             found = self._follow_names([name], saved)
         if not found or id(found[0]) not in self._catalog.constants:
             return []
-        # Its keys in other tables prove nothing, because they can depend on the screen too.
-        variables = [each for each in saved.names if not each.endswith("]")]
         if any(each is not found[0] for each in self._follow_names(variables, saved)):
             return []
         return found

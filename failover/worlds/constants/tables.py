@@ -28,7 +28,6 @@ class TableEdit:
         # Entries that are numbered by their positions have new contents after reordering, but no new traits.
         if self._vanished and _are_traits_exchanged(old, new):
             self._is_rearranged = True
-        self._is_recompiled = self._is_from_another_python()
 
     @property
     def may_be_same_table(self) -> bool:
@@ -36,10 +35,16 @@ class TableEdit:
         is_permutation = self._is_rearranged and not self._vanished
         return len(self.old) == len(self.new) and not is_permutation
 
+    def has_moved_labels(self, index: int) -> bool:
+        """Return whether an entry's labels are now elsewhere, or another entry's have taken their place."""
+        old = self.old[index].family
+        new = self.new[index].family
+        if old == new:
+            return False
+        return any(each.family == old for each in self.new) or any(each.family == new for each in self.old)
+
     def follow(self, index: int) -> int | None:
         """Return the new index of an entry, or None if it is gone or the evidence conflicts."""
-        if self._is_recompiled and self.old[index].bytecode:
-            return index
         target = self.unchanged.get(index)
         if target is None:
             return index if self._was_edited_in_place(index) else None
@@ -61,21 +66,6 @@ class TableEdit:
             old = [at for at in old if at not in stayed]
             new = [at for at in new if at not in stayed]
         self.unchanged.update(zip(old, new, strict=False))
-
-    def _is_from_another_python(self) -> bool:
-        """Return whether another compiler explains all the changes to the table's functions."""
-        if self._is_rearranged:
-            return False
-        old_bytecodes = {each.bytecode for each in self.old}
-        changed = [(self.old[at], self.new[at]) for at in self._vanished if self.old[at].bytecode]
-        if any(new.bytecode in old_bytecodes for _, new in changed):
-            return False
-        is_upgrade = all(old.may_recompile_to(new) for old, new in changed)
-        is_downgrade = all(new.may_recompile_to(old) for old, new in changed)
-        before = [frozenset(old.traits - {old.bytecode}) for old, _ in changed]
-        after = [frozenset(new.traits - {new.bytecode}) for _, new in changed]
-        is_permutation = before != after and Counter(before) == Counter(after)
-        return (is_upgrade or is_downgrade) and not is_permutation
 
     def _may_be_new_numbers(self, index: int) -> bool:
         """From [Potion(1), Potion(2)] to [Potion(2), Potion(4)], the second may have moved or been edited."""

@@ -2,7 +2,6 @@
 
 import itertools
 import re
-from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -265,11 +264,20 @@ RECORDS_BY_PYTHON = {
 
 
 @pytest.mark.parametrize("python", RECORDS_BY_PYTHON)
-def test_lambdas_that_another_python_has_saved_are_found_unless_they_have_moved(program, python):
+def test_a_peer_may_have_another_python(program, python):
     game = program(table(LAMBDAS, 0))
     saved = replace(game.save(), constants=bytes.fromhex(RECORDS_BY_PYTHON[python]), shape="other")
-    assert game.open(saved) == game.schema.load(saved) == [game.held]
+    assert game.schema.load(saved) == [game.held]
 
-    reordered = program(table(f"{LAMBDAS}[::-1]", 2))
-    with suppress(WrongVersion):
-        assert reordered.open(saved) == [reordered.held]
+
+def test_a_save_is_refused_if_its_lambdas_were_edited_and_swapped(program):
+    old = program(table("[lambda hp: hp + 1000, lambda hp: hp - 2500]", 0))
+    new = program(table("[lambda hp: max(0, hp - 2500), lambda hp: min(100, hp + 1000)]", 1))
+    with pytest.raises(WrongVersion):
+        new.open(old.save())
+
+
+def test_a_peer_follows_a_named_card_through_a_table_that_was_reordered_and_edited(program):
+    old = program(table("[Card('sword'), Card('shield'), Card('bow')]", 0))
+    new = program(table("[Card('shield'), Card('sword'), Card('axe')]", 1))
+    assert new.schema.load(old.save())[0] is new.held
