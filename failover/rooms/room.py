@@ -574,14 +574,17 @@ class Room(Generic[View, Lobby, Live]):
                 latest = publisher.spread(self._reader.serial)
             else:
                 latest = publisher.paced()
-            if latest is None or latest.serial <= self._reader.serial:
+            if latest is None:
+                return True
+            is_new = latest.serial > self._reader.serial
+            if not is_new and self._frame.has_view:
                 return True
             advance = partial(self._reader.advance, latest.room, self._link.id, latest.run, latest.serial)
             if not self._reader.needs_variables or threading.get_ident() != self._polling_thread:
                 advance()
                 return True
             with VARIABLE_LOCK.held_unless_busy(self._link.notifier.wake_reader) as is_held:
-                if may_defer and not is_held:
+                if may_defer and is_new and not is_held:
                     return False
                 advance()
                 if is_held:

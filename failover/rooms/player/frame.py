@@ -43,9 +43,20 @@ class Frame:
     me: Player | None
     cache: StaticCache | None = None
 
-    @cached_property
+    @property
     def view(self) -> Any:
         """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
+        # Python 3.11's `cached_property` has one lock for all frames, which could deadlock with `VARIABLE_LOCK`.
+        if not self.has_view:
+            vars(self).setdefault("view", self._new_view())
+        return vars(self)["view"]
+
+    @property
+    def has_view(self) -> bool:
+        """Whether `view` has been computed."""
+        return "view" in vars(self)
+
+    def _new_view(self) -> Any:
         if not self.room.match:
             return None
         game = self.schema.game
@@ -70,7 +81,7 @@ class Frame:
     @property
     def was_read(self) -> bool:
         """Whether `view` or `lobby` has been computed."""
-        return "view" in vars(self) or "lobby" in vars(self)
+        return self.has_view or "lobby" in vars(self)
 
     @property
     def spectators(self) -> tuple[str, ...]:

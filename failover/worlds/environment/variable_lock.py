@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 TURN_S = 0.05
 """How long either side waits for the other. That outlasts a tick or a frame at 30 Hz, but is barely visible."""
@@ -21,57 +21,74 @@ class VariableLock:
 
     def __init__(self) -> None:
         self._lock = threading.RLock()
-        self._depth = 0
-        """Only the thread that holds the lock uses this."""
+        self._owner: int | None = None
+        """The thread that holds `_lock`. Only that thread writes this, so no other can find its own id here."""
+        self._queue = threading.RLock()
+        """Keeps the next move out during the readers' turn. It is always taken before `_lock`."""
+        self._readers = threading.Condition()
+        """Guards the next two sets."""
         self._deferred: set[Wake] = set()
-        """The readers that have given up. Threads can share it, because each operation on a set is atomic."""
-        self._reader_entered = threading.Event()
+        """The readers that have given up."""
+        self._woken: set[Wake] = set()
+        """Those that have been woken since, but have not come back yet."""
 
     @contextmanager
     def held(self) -> Iterator[None]:
         """Wait for the lock, and hold it."""
-        with self._attempt(timeout_s=-1):
+        if self._owner == threading.get_ident():
             yield
+            return
+        with self._queue:
+            if self._woken:  # otherwise, a series of slow moves would never leave a gap that a frame could hit
+                with self._readers:
+                    self._readers.wait_for(lambda: not self._woken, TURN_S)
+                    self._woken.clear()
+            with self._attempt(timeout_s=-1):
+                yield
 
     @contextmanager
     def held_unless_busy(self, wake: Wake) -> Iterator[bool]:
         """Hold the lock and yield True, or else yield False, and call `wake` in some thread once it is free."""
-        if wake not in self._deferred:  # a reader waits only once for each slow call
-            with self._attempt(TURN_S) as is_held:
-                if is_held:
-                    self._reader_entered.set()
-                    yield True
-                    return
+        if self._owner == threading.get_ident():
+            yield True
+            return
         # A holder releases the lock before it reads `_deferred`, so either it sees this entry, or this succeeds.
-        self._deferred.add(wake)
-        with self._attempt(timeout_s=0) as is_held:
+        with self._readers:
+            has_waited = wake in self._deferred  # a reader waits only once for each slow call
+            self._deferred.add(wake)
+        with self._attempt(0 if has_waited else TURN_S) as is_held:
             if is_held:
-                self._deferred.discard(wake)
-                self._reader_entered.set()
+                with self._readers:
+                    self._deferred.discard(wake)
+                    self._woken.discard(wake)
+                    self._readers.notify()
             yield is_held
 
     @contextmanager
     def _attempt(self, timeout_s: float) -> Iterator[bool]:
-        if not self._lock.acquire(timeout=timeout_s):
-            yield False
-            return
         try:
-            self._depth += 1
-            yield True
+            is_held = self._lock.acquire(timeout=timeout_s)
+            if is_held:
+                self._owner = threading.get_ident()
+            yield is_held
         finally:
-            self._depth -= 1
-            is_outermost = not self._depth
-            self._lock.release()
-            if is_outermost and self._deferred:
-                self._let_readers_in()
+            self._release_if_held()
 
-    def _let_readers_in(self) -> None:
-        """Without the pause, a series of slow moves would never leave a gap that a frame could hit."""
-        self._reader_entered.clear()
-        for wake in list(self._deferred):
-            self._deferred.discard(wake)
+    def _release_if_held(self) -> None:
+        """Ctrl+C can arrive just after `acquire`, so only the lock itself knows whether this thread holds it."""
+        if self._owner == threading.get_ident():
+            self._owner = None
+        with suppress(RuntimeError):
+            self._lock.release()
+            if self._deferred:
+                self._wake_readers()
+
+    def _wake_readers(self) -> None:
+        with self._readers:
+            deferred, self._deferred = self._deferred, set()
+            self._woken |= deferred
+        for wake in deferred:
             wake()
-        self._reader_entered.wait(TURN_S)
 
 
 VARIABLE_LOCK = VariableLock()

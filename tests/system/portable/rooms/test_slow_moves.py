@@ -2,12 +2,15 @@
 
 import math
 import queue
+import threading
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
 
 from failover.rooms import Game, GameEvent, InvalidMove, create_room, move, stored
 from failover.worlds import VARIABLE_LOCK
+from failover.worlds.environment import variable_lock
 from tests.support.waiting import DEADLINE_S, wait_for
 
 started = queue.SimpleQueue()
@@ -47,7 +50,6 @@ def room(rooms_folder, relaxed_timing):
     with create_room(Duel, name="Ada", bind="127.0.0.1") as room:
         room.start().result(DEADLINE_S)
         room.poll()
-        assert room.view == 0
         yield room
 
 
@@ -100,3 +102,36 @@ def test_a_deferred_reader_is_woken_even_if_nothing_changes():
         with VARIABLE_LOCK.held():
             assert (reader.submit(read).result(), woken) == (False, [])
         assert (reader.submit(read).result(), woken) == (True, [True])
+
+
+def test_a_phones_view_that_waits_for_the_variables_does_not_block_the_windows(room, monkeypatch):
+    is_waiting = threading.Event()
+    held = VARIABLE_LOCK.held
+    monkeypatch.setattr(VARIABLE_LOCK, "held", lambda: is_waiting.set() or held())
+    with ThreadPoolExecutor(1) as gateway, held():
+        phones_view = gateway.submit(lambda: replace(room._frame).view)
+        assert is_waiting.wait(DEADLINE_S)
+        assert replace(room._frame).view == 0
+    assert phones_view.result() == 0
+
+
+def test_a_woken_reader_gets_its_turn_before_the_next_move(monkeypatch):
+    lock = variable_lock.VariableLock()
+    order = []
+
+    def read():
+        with lock.held_unless_busy(tuple) as is_held:
+            order.append(is_held)
+
+    def run_move():
+        with lock.held():
+            order.append("move")
+
+    with ThreadPoolExecutor(1) as other:
+        with lock.held():
+            other.submit(read).result()
+            monkeypatch.setattr(variable_lock, "TURN_S", DEADLINE_S)
+            other.submit(run_move)
+        wait_for(lambda: lock._readers._waiters or "move" in order, "the next move")
+        read()
+    assert order == [False, True, "move"]
