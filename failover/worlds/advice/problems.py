@@ -204,7 +204,7 @@ class Survey:
         for key in self._roots:
             if key != "state" and re.match(rf"{re.escape(key)}\b", place.path):
                 prefix, _, name = key.rpartition(".")
-                for declared in self._catalog.stored:
+                for declared in sorted(self._catalog.stored, key=lambda each: not each.names):
                     owner = classes.module_name(declared.owner.__name__)
                     is_owner = f".{prefix}".endswith(f".{owner}")
                     if is_owner and (name in declared.names or not declared.names):

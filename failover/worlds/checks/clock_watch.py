@@ -69,10 +69,13 @@ class ClockWatch:
     def assume_reads(self, model_code: Iterable[Code], all_code: Iterable[Code]) -> None:
         """Record the clocks that a server's code mentions. Outside the model, most only pace its loop."""
         self.forget_reads()
-        for code in all_code:
-            self._assume_reads(code, _CALENDAR_CLOCKS)
         for code in model_code:
-            self._assume_reads(code, _CLOCKS)
+            self._assume_reads(code, _CALENDAR_CLOCKS)
+            if code.assigns_attributes():
+                self._assume_reads(code, _CLOCKS)
+        if not self._reads:
+            for code in all_code:
+                self._assume_reads(code, _CALENDAR_CLOCKS)
 
     def check(self, written: Written) -> None:
         """Inspect the state that the latest call has left."""

@@ -41,6 +41,10 @@ class Code(NamedTuple):
             return True
         return any(self.scope.get(each) is namespace for each in _global_names(self.body))
 
+    def assigns_attributes(self) -> bool:
+        """Return whether the function sets any attribute or item, unlike one that only draws."""
+        return any(each.opname in ("STORE_ATTR", "STORE_SUBSCR") for each in dis.get_instructions(self.body))
+
     def uses_object(self, value: object) -> bool:
         """Return whether the function uses a global that holds this object, as after `from model import bag`."""
         return any(self.scope.get(each) is value for each in _global_names(self.body))
@@ -81,6 +85,25 @@ class Profiler:
             self._on_native_call(frame.f_globals.get("__name__", ""), function)
         elif event == "call" and id(frame.f_code) not in self.code:
             self.code[id(frame.f_code)] = Code(frame.f_code, frame.f_globals)
+
+
+def with_callees(code: dict[int, Code]) -> dict[int, Code]:
+    """Add the functions that these name, such as a `next_level` that is too rare to run during a sample."""
+    found = code.copy()
+    queue = list(code.values())
+    for caller in queue:
+        if holds_no_state(caller.module_name):
+            continue
+        own_class = caller.body.co_qualname.partition(".")[0]
+        values = [caller.scope.get(name) for name in (own_class, *_global_names(caller.body))]
+        for owner_type in (ModuleType, type):  # in this order, for `model.Bullet()`
+            for owner in [each for each in values if issubclass(type(each), owner_type)]:
+                values += map(vars(owner).get, ("__init__", *caller.body.co_names))
+        for function in values:
+            if type(function) is FunctionType and id(function.__code__) not in found:
+                callee = found[id(function.__code__)] = Code(function.__code__, function.__globals__)
+                queue.append(callee)
+    return found
 
 
 def code_in(namespaces: Iterable[Any]) -> list[Code]:

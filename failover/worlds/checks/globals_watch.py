@@ -16,7 +16,6 @@ from typing import Any, NamedTuple
 from failover import UsageError
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
-from failover.worlds.catalog.libraries import package_of
 from failover.worlds.catalog.modules import GameModules
 from failover.worlds.catalog.namespaces import label_of, namespaces_in, variables
 from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
@@ -25,7 +24,6 @@ from failover.worlds.checks.skipped import is_random_source
 from failover.worlds.format import ATOMS
 from failover.worlds.notices import Notices
 
-_CONNECTION_PACKAGES = ("asyncio", "socket", "ssl", "threading", "trio", "websockets")
 _TEST_EDITS_MAX = 20
 """A variable that has changed this often between calls belongs to the test, so only its start is compared."""
 
@@ -54,11 +52,6 @@ class Change(NamedTuple):
             if self.contents.can_change and code.uses_object(self.contents.root):
                 return True
         return False
-
-    def holds_connections(self) -> bool:
-        """Return whether the variable holds sockets or the like, which no other host could use."""
-        values = [each for part in self.contents.parts for each in (*part.attributes.values(), *part.items)]
-        return any(package_of(type(each)) in _CONNECTION_PACKAGES for each in values)
 
 
 class _Namespace:

@@ -5,19 +5,19 @@ from __future__ import annotations
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from typing import Any
 
 from failover.logs import player_logger
 from failover.worlds.annotated.shapes import Mismatch
-from failover.worlds.catalog.namespaces import namespaces_in
+from failover.worlds.catalog.namespaces import namespaces_in, variables
 from failover.worlds.checks.audit import Audit
 from failover.worlds.checks.clock_watch import ClockWatch
-from failover.worlds.checks.game_code import Code, Profiler, code_in
+from failover.worlds.checks.game_code import Code, Profiler, code_in, with_callees
 from failover.worlds.checks.globals_watch import Change, GlobalsWatch
 from failover.worlds.checks.shared_memory import warn_of_shared_memory
-from failover.worlds.checks.skipped import IsSaved, SkippedVariables
+from failover.worlds.checks.skipped import IsSaved, SkippedVariables, holds_connections
 from failover.worlds.codec import WorldCodec
 from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.graph.reader import Loaded
@@ -92,8 +92,10 @@ class BasicChecks(Observer):
         state = world.state
         if type(state) is tuple:
             return any(each is value for each in state)
-        keys = state if type(state) is dict else getattr(state, "__dict__", ())
-        return name in keys or name.lower() in keys
+        parts = state if type(state) is dict else getattr(state, "__dict__", {})
+        with suppress(Exception):  # `==` can run the game's code
+            return any(key in parts and parts[key] == value for key in (name, name.lower()))
+        return False
 
 
 class _WorldChecks(BasicChecks):
@@ -168,6 +170,8 @@ class SampledChecks(_WorldChecks):
         """The name and the start of the current call or save, if it is being checked."""
         self._rules: dict[int, Code] = {}
         """The functions that are known to be part of the rules, by the `id` of their bodies."""
+        self._server: list[Any] = []
+        """The modules and classes of a game's own server."""
         self._suspects: list[Change] = []
         """The changes that none of those explains. Most come from drawing code."""
         self._has_baseline = False
@@ -197,13 +201,13 @@ class SampledChecks(_WorldChecks):
             self._finish_sample(written, reload)
 
     def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
-        """Report the globals that have changed, if they belong to a listed module or class, or its code."""
+        """Report the globals that have changed, if they belong to the server, or if its code mentions them."""
         super().on_save(world, written, reload)
         if not self._start_sample("save"):
             return
         with _ignoring_errors():
             if not self._has_baseline:  # a server's start assigns many globals, as it will on the next host
-                self._find_server_code()
+                self._find_server_code(written)
                 self._has_baseline = self._refresh_globals()
             for change in self._take_changes():
                 if self._is_lost_by_server(world, written, change):
@@ -253,7 +257,7 @@ class SampledChecks(_WorldChecks):
     def _blame_rules(self, code: dict[int, Code]) -> None:
         changes = self._take_changes()
         if not code.keys() <= self._rules.keys():
-            self._rules |= code
+            self._rules |= with_callees(code)
             changes += self._suspects
             self._suspects = []
         for change in changes:
@@ -265,23 +269,28 @@ class SampledChecks(_WorldChecks):
     def _report(self, change: Change) -> None:
         self._codec.notices.warn(self._globals.explain(change))
 
-    def _find_server_code(self) -> None:
+    def _find_server_code(self, written: Written) -> None:
+        """A module is part of the server if it is listed, or if the world holds one of its globals."""
         catalog = self._codec.catalog
-        self._rules = {id(each.body): each for each in code_in(filter(self._is_model, catalog.namespaces))}
-        self._clocks.assume_reads(self._rules.values(), code_in(namespaces_in(catalog.find_modules().own)))
-
-    def _is_model(self, namespace: Any) -> bool:
-        """The main script can be listed for its classes, but its functions and globals also run the window."""
-        return namespace in self._codec.catalog.namespaces and namespace.__name__ != "__main__"
+        modules = catalog.find_modules().own
+        namespaces = list(catalog.namespaces)
+        for module in modules.values():
+            keys = {id(each) for each in variables(catalog, module).values() if type(each) is not tuple}
+            if not written.objects.keys().isdisjoint(keys - catalog.constants.keys()):
+                namespaces.append(module)
+        # The main script's functions and globals also run the window.
+        self._server = [each for each in namespaces if each.__name__ != "__main__"]
+        self._rules = {id(each.body): each for each in code_in(self._server)}
+        self._clocks.assume_reads(self._rules.values(), code_in(namespaces_in(modules)))
 
     def _is_lost_by_server(self, world: World, written: Written, change: Change) -> bool:
         if self._codec.variables.includes(change.namespace, change.name):
             return False
         if self._is_saved(world, written, change.name, change.contents.root):
             return False
-        if any(part.value is world.state for part in change.contents.parts) or change.holds_connections():
+        if any(part.value is world.state for part in change.contents.parts) or holds_connections(change.contents):
             return False  # the server itself, or its clients
-        return self._is_model(change.namespace) or change.is_used_by(self._rules.values())
+        return change.namespace in self._server or change.is_used_by(self._rules.values())
 
 
 @contextmanager

@@ -18,17 +18,17 @@ from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import holds_no_state
 from failover.worlds.catalog.namespaces import all_variables, is_data, label_of
-from failover.worlds.catalog.snapshots import Snapshot
+from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
 from failover.worlds.environment.variables import StoredVariables
 
 VALUES_MAX = 100_000
 """How far the search for containers goes in each variable. Those that it finds are compared whole."""
 VALUES_PER_CHECK = 500
+"""A variable with ten times this many values is compared only in every tenth check, and so on."""
 PERIOD_MAX = 200
-"""A variable with ten times that many values is compared only in every tenth check, and so on up to this limit."""
-FULL_CHECKS = 100
-"""The first checks compare everything, because a turn-based game may make no more than these."""
+"""A larger one, such as a list of words, would drop a frame each time, so it is compared ever more rarely."""
 
+_CONNECTION_PACKAGES = ("asyncio", "socket", "ssl", "threading", "trio", "websockets")
 _OPAQUE_CONTAINERS = ("queue", "_queue", "asyncio.queues", "weakref", "_weakrefset")
 
 IsSaved = Callable[[str, object], bool]
@@ -91,7 +91,7 @@ class SkippedVariables:
         if self._is_compared(value):
             snapshot = Snapshot(self._catalog, value, VALUES_MAX, enters_unlisted=True)
             if snapshot.can_change:
-                self._contents[name] = snapshot, min(1 + _size_of(snapshot) // VALUES_PER_CHECK, PERIOD_MAX)
+                self._contents[name] = snapshot, 1 + _size_of(snapshot) // VALUES_PER_CHECK
 
     def _check_new(self, is_saved: IsSaved) -> Iterator[str]:
         for name, value in self._skipped().items():
@@ -114,8 +114,7 @@ class SkippedVariables:
     def _has_changed(self, name: str, original: object, value: object) -> bool:
         snapshot, period = self._contents.get(name, (None, 1))
         if value is original:
-            is_due = self._checks <= FULL_CHECKS or self._checks % period == 0
-            if snapshot is None or not is_due or snapshot.is_intact():
+            if snapshot is None or not self._is_due(period) or snapshot.is_intact():
                 return False
         elif _is_function(value) or _is_function(original) or self._is_opaque(name, value):
             return True
@@ -128,6 +127,13 @@ class SkippedVariables:
         if name in self._contents:  # it keeps changing in harmless ways, and each new copy is slow
             self._contents[name] = self._contents[name][0], 2 * period
         return False
+
+    def _is_due(self, period: int) -> bool:
+        """Checks 1, 2, 4, 8 and so on compare everything, because a turn-based game may make only a few."""
+        return self._checks.bit_count() == 1 or (period <= PERIOD_MAX and self._checks % period == 0)
+
+    def _holds_connections(self, value: object) -> bool:
+        return holds_connections(Snapshot(self._catalog, value, START_VALUES, enters_unlisted=True))
 
     def _is_compared(self, value: object) -> bool:
         return self._compares_data and is_data(self._catalog, value) and not is_random_source(type(value))
@@ -152,6 +158,9 @@ class SkippedVariables:
             event = f"is a {type(value).__name__}"
             skipped = "what it cannot inspect"
             remedy = "keep its contents and its position in lists and numbers"
+        elif self._holds_connections(value):
+            skipped = "it"
+            remedy = "keep what is state apart from its sockets and threads"
         elif name.isupper():
             skipped = "uppercase names"
             remedy = f"add {entry.text} to state_types"
@@ -167,6 +176,12 @@ class SkippedVariables:
 def is_random_source(cls: type) -> bool:
     """Return whether a class generates random numbers, which may just as well differ on the next host."""
     return cls.__module__ == "random" or cls.__module__.startswith("numpy.random")
+
+
+def holds_connections(contents: Snapshot) -> bool:
+    """Return whether a variable holds sockets or the like, which no other host could use."""
+    values = [each for part in contents.parts for each in (*part.attributes.values(), *part.items)]
+    return any(libraries.package_of(type(each)) in _CONNECTION_PACKAGES for each in values)
 
 
 def _size_of(snapshot: Snapshot) -> int:

@@ -4,13 +4,14 @@ import itertools
 import re
 import sys
 import threading
+from unittest import mock
 
 import pytest
 
+from failover import UsageError
 from failover.rooms import LocalRoom, adapter, room_clock, stored, transient
 from failover.worlds import LiveWorld, Model, SavedWorld, new_codec, new_observer, new_working_copy, using_clock
 from failover.worlds.checks.observers import SAMPLE_SHARE, SampledChecks
-from failover.worlds.checks.skipped import FULL_CHECKS
 from tests.unit.rooms.support.graphs import game_of, module_of
 
 
@@ -142,7 +143,7 @@ def test_real_constants_and_tools_cause_no_warning(host_type, clock, monkeypatch
 def test_a_change_to_a_large_table_late_in_a_game_is_still_reported(monkeypatch, caplog):
     model = model_with(monkeypatch, *SKIPPED_STATE["GRID"])
     host = OwnServer(stored(model))
-    for move in [len] * FULL_CHECKS + [model.play] + [len] * 10:
+    for move in [len] * 130 + [model.play] + [len] * 10:
         host.play(move)
     assert "model.GRID has changed" in caplog.text
 
@@ -222,7 +223,11 @@ def test_a_frequent_tick_is_sampled_and_a_rare_move_is_always_checked(monkeypatc
 
 @each_host
 def test_a_single_change_between_two_samples_is_found(host_type, monkeypatch, caplog):
-    model = model_with(monkeypatch, "level = 0", "global level; world.append(0); level += len(world) == 5")
+    model = model_with(
+        monkeypatch,
+        "level = 0\ndef advance():\n    global level; level += 1",
+        "world.append(0); len(world) == 5 and advance()",
+    )
     host = host_type(model, clock=itertools.count().__next__)
     for _ in range(5):
         host.play(model.play)
@@ -248,3 +253,43 @@ def test_a_tryout_reports_the_readings_that_room_clock_gets_wrong(host_type, rea
     with using_clock(stopped_clock):
         host_type(model, room_clock(model), clock=stopped_clock).play(model.play)
     assert f"model calls {method}()" in caplog.text
+
+
+def test_a_huge_constant_is_compared_only_a_few_times(monkeypatch):
+    host = OwnServer(stored(model_with(monkeypatch, "WORDS = bytearray(1_000_000)", "pass")))
+    with mock.patch("failover.worlds.catalog.snapshots.Snapshot.is_intact") as is_intact:
+        for _ in range(300):
+            host.play(len)
+    assert is_intact.call_count == 8
+
+
+def test_an_unrelated_key_with_the_same_name_does_not_hide_a_skipped_global(monkeypatch, caplog):
+    model = model_with(monkeypatch, *SKIPPED_STATE["SCORES"])
+    server = OwnServer(stored(model))
+    model.play(None)
+    server.live.capture({"scores": []})
+    assert "model.SCORES has changed" in caplog.text
+
+
+def test_the_advice_for_an_uppercase_list_of_sockets_is_never_to_store_it(monkeypatch, caplog):
+    model = model_with(monkeypatch, "import socket; CLIENTS = []", "with socket.socket() as s: CLIENTS.append(s)")
+    OwnServer(stored(model)).play(model.play)
+    assert re.findall(r"add (\w+)", caplog.text) == ["transient"]
+    with pytest.raises(UsageError, match="remove stored"):
+        OwnServer(stored(model), stored(model, "CLIENTS"))
+
+
+def test_a_tryout_checks_an_unlisted_module_whose_globals_are_in_the_world(monkeypatch, caplog):
+    model = model_with(monkeypatch, "players, scores = [], []", "scores.append(1)")
+    module_of(monkeypatch, "import model", name="rules")
+    server = OwnServer(clock=stopped_clock)
+    model.players = server.state = server.live.restore(server.data)
+    server.play(len)
+    server.play(model.play)
+    assert "model.scores has changed" in caplog.text
+
+
+def test_a_tryout_ignores_a_clock_that_only_animates(monkeypatch, caplog):
+    model = model_with(monkeypatch, "import pygame\ndef frame(): return pygame.time.get_ticks() % 4", "pass")
+    OwnServer(model, clock=stopped_clock).play(lambda world: world.append(model.pygame.time.get_ticks()))
+    assert caplog.messages == []
