@@ -46,8 +46,9 @@ class StaticCache:
     def get(self, catalog: Catalog, advice: StaticAdvice, key: object, load: Callable[[], Loaded]) -> Loaded:
         """Return the result of `load`, or an earlier one with the same `key`."""
         common = self._common
-        if common is not None and common._copy is not None and common._copy.key == key:
-            self._copy = common._copy
+        shared = None if common is None else common._copy
+        if shared is not None and shared is not self._copy and shared.key == key:
+            self._copy = shared
         copy = self._copy
         if copy is not None and copy.key == key:
             if not self._has_changed(copy.watch):
