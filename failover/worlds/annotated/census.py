@@ -90,7 +90,7 @@ def _open(shape: Shape, cls: Any, values: list[Any], columns: list[_Column]) -> 
         size, fields = _fields_of(shape, cls)
         columns += [(inner, map(getter, values)) for inner, getter in fields]
         return size * len(values)
-    # The parts of a union, a tuple or a TypedDict keep its shape, and are told apart by their classes.
+    # The parts of a union, a tuple or a TypedDict keep its shape, and are distinguished by their classes.
     items = shape.items if shape.kind in ("list", "set", "dict") else [shape]
     if issubclass(cls, dict):
         columns.append((items[0], chain.from_iterable(values)))
