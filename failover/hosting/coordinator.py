@@ -15,6 +15,7 @@ from failover.hosting.availability import STEP_S, Availability, host_problem, is
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
 from failover.logs import player_logger
+from failover.node.member_internals import MemberInternals
 from failover.node.runtime.signals import Signal
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.effects import StopReason
@@ -108,6 +109,7 @@ class Coordinator:
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(period.commit_saves, proposer)
+                nursery.start_soon(self._stop_if_stalled, period)
                 await self._review_role(period)
         finally:
             with trio.CancelScope(shield=True), trio.move_on_after(SERVER_STOP_S):
@@ -146,6 +148,22 @@ class Coordinator:
             if not self._is_closing:
                 with suppress(failover.Closed):
                     await self.availability.review_role(period, self._member, self.link)
+
+    async def _stop_if_stalled(self, period: Period) -> None:
+        """Stop a server whose play a failure would undo, and start another once the log commits again.
+
+        The next server needs a new epoch. The election for it waits, because a full disk cannot store a vote.
+        """
+        await period.wait_until_stalled()
+        period.stop(StopReason.HANDED_OVER.value)
+        self.link.notifier.notify()
+        stalled_index = period.host.state.index
+        while period.host.state.index == stalled_index:
+            await period.host.state.changed.wait()
+        with trio.move_on_after(SLOW_SAVE_S):  # a longer wait would have no prompt, unlike one for the next host
+            await period.flush()
+        if not self._is_closing:
+            MemberInternals(self._member).resign()
 
     def _cannot_save(self, member: bytes) -> bool:
         if member == self.link.id:

@@ -58,6 +58,7 @@ HostingEvent = (
     | rooms.SplitEnded
     | rooms.MovesDiscarded
     | rooms.MoveRejected
+    | rooms.EventsMissed
     | rooms.ReachChanged
     | rooms.RoomClosed
 )
@@ -148,6 +149,8 @@ class Hosting:
         server stops being the host first, the reply fails, and `StopHost` follows. The error is `NotHost` if the
         save had no effect, or `OutcomeUnknown` if the next host may have it. A save is sent at once if the program
         waits for its reply or checks it. Otherwise, ten are sent each second.
+
+        A server whose saves make no progress for five seconds gets `StopHost`, as when a disk is full.
 
         Args:
             world: Plain data, bytes, or objects of the `state_types`. No other thread may change it meanwhile.
@@ -329,6 +332,7 @@ class Hosting:
     def _take_events(self) -> list[HostingEvent]:
         self._coordinator.served = self._period  # the program has handled any earlier `StopHost`
         notices = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
+        notices = [each for each in notices if each != rooms.EventsMissed()]  # there are no `GameEvent`s to miss
         if notices and isinstance(notices[-1], rooms.RoomClosed):
             self._is_closed = True
         if self._is_closed:

@@ -8,6 +8,7 @@ One save is in flight at a time, and at most one waits behind it, so a slow link
 
 from __future__ import annotations
 
+import itertools
 import math
 import threading
 from collections.abc import Callable, Sequence
@@ -15,10 +16,13 @@ from concurrent.futures import Future
 from contextlib import ExitStack, suppress
 from functools import partial
 from typing import NoReturn
+from weakref import WeakValueDictionary
 
 import trio
 
-from failover import Host, NotHost, OutcomeUnknown, UsageError
+from failover import Host, MemberId, NotHost, OutcomeUnknown, UsageError
+from failover.node.member_internals import HostInternals
+from failover.node.recovery.stall_watch import STALLED_S, Delivery
 from failover.node.runtime.signals import Signal
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.answers import parse_answer_untrusted
@@ -29,6 +33,7 @@ from failover.rooms.threads.worker import Worker
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
+PROGRESS_POLL_S = 0.25
 NO_EFFECT = "this server is no longer the host, so the save had no effect"
 UNCONFIRMED = "this server stopped being the host during the save; the next host may or may not have loaded it"
 
@@ -40,18 +45,43 @@ def refused_save() -> Reply[None]:
     return reply
 
 
+class _Batch:
+    """The saves that one commit confirms, because each has replaced the one before.
+
+    Most servers drop their replies, and keep saving while a commit is slow. A reply is therefore held weakly
+    unless it has a callback. One shared reply would not do, because programs use replies as keys.
+    """
+
+    def __init__(self) -> None:
+        self._numbers = itertools.count()
+        self._replies: WeakValueDictionary[int, Reply[None]] = WeakValueDictionary()
+        self.with_callbacks: list[Reply[None]] = []
+
+    def add(self, reply: Reply[None]) -> None:
+        """Add the reply to a later save. The caller holds the period's lock."""
+        self._replies[next(self._numbers)] = reply
+
+    def take_replies(self) -> list[Reply[None]]:
+        """Return the replies that the program can still observe, in order. No more may be added."""
+        replies = list(self._replies.values())
+        self.with_callbacks.clear()
+        return replies
+
+
 class _SaveReply(Reply[None]):
     """Reports that the program is waiting for it. `result` and `await` call these methods too."""
 
     def __init__(
-        self, on_wait: Callable[[Reply[None]], None], committing_thread: int, worker: Worker | None
+        self, batch: _Batch, on_wait: Callable[[_Batch], None], committing_thread: int, worker: Worker | None
     ) -> None:
         super().__init__(worker=worker)
+        self._batch = batch
         self._committing_thread = committing_thread
         self._on_wait = on_wait
 
     def done(self) -> bool:
-        self._report_wait()
+        if not super().done():
+            self._on_wait(self._batch)
         return super().done()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
@@ -63,12 +93,9 @@ class _SaveReply(Reply[None]):
         return super().exception(timeout)
 
     def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
-        self._report_wait()
+        if not self.done():
+            self._batch.with_callbacks.append(self)
         super().add_done_callback(fn)
-
-    def _report_wait(self) -> None:
-        if not super().done():
-            self._on_wait(self)
 
 
 class Period:
@@ -92,30 +119,32 @@ class Period:
         self._callback_worker = CALLBACK_WORKER.get()
         self._changed = Signal()
         self._lock = threading.Lock()
-        self._waiting: list[Reply[None]] = []
-        """The replies that complete when `world` is committed."""
-        self._in_flight: list[Reply[None]] = []
+        self._waiting: _Batch | None = None
+        """The saves that are confirmed when `world` is committed."""
+        self._in_flight: _Batch | None = None
+        self._sent_after_index = 0
+        """The applied index when the save in flight was proposed."""
         self._is_urgent = False
 
     # --- any thread ---
 
     def save(self, world: bytes) -> Reply[None]:
         """Replace the waiting save."""
-        reply = _SaveReply(self._hurry, self._thread, self._callback_worker)
         with self._lock:
             if self.stop_reason:
                 return refused_save()
             self.has_saved = True
             if world == self.world and not self._waiting:
                 if self._in_flight:
-                    self._in_flight.append(reply)
-                    return reply
+                    return self._new_reply(self._in_flight)
                 if self.host.is_running():  # the lease proves that no other host has saved anything newer
+                    reply = self._new_reply(_Batch())
                     reply.set_result(None)
                     return reply
             self.world = world
-            self._waiting.append(reply)
-            is_first = len(self._waiting) == 1
+            is_first = self._waiting is None
+            self._waiting = self._waiting or _Batch()
+            reply = self._new_reply(self._waiting)
         if is_first:
             self._run_soon(self._changed.notify)
         return reply
@@ -131,17 +160,22 @@ class Period:
         """Fail the pending saves, because this member is no longer the host."""
         with self._lock:
             self.stop_reason = self.stop_reason or reason
-            in_flight, self._in_flight = self._in_flight, []
-            waiting, self._waiting = self._waiting, []
+            in_flight, self._in_flight = self._in_flight, None
+            waiting, self._waiting = self._waiting, None
             self.has_failed_saves |= bool(in_flight or waiting)
         self._run_soon(self._changed.notify)
-        calls = [partial(each.set_exception, OutcomeUnknown(UNCONFIRMED)) for each in in_flight]
-        calls += [partial(each.set_exception, NotHost(NO_EFFECT)) for each in waiting]
+        calls = [partial(each.set_exception, OutcomeUnknown(UNCONFIRMED)) for each in _take_replies(in_flight)]
+        calls += [partial(each.set_exception, NotHost(NO_EFFECT)) for each in _take_replies(waiting)]
         _call_all(calls)
 
-    def _hurry(self, reply: Reply[None]) -> None:
+    def _new_reply(self, batch: _Batch) -> Reply[None]:
+        reply = _SaveReply(batch, self._hurry, self._thread, self._callback_worker)
+        batch.add(reply)
+        return reply
+
+    def _hurry(self, batch: _Batch) -> None:
         with self._lock:
-            if self._is_urgent or reply not in self._waiting:
+            if self._is_urgent or batch is not self._waiting:
                 return
             self._is_urgent = True
         self._run_soon(self._changed.notify)
@@ -168,24 +202,57 @@ class Period:
     async def flush_earlier(self) -> None:
         """Wait until the saves so far have their replies. Unlike `flush`, this ends while the server is saving."""
         with self._lock:
-            pending = [*self._in_flight, *self._waiting]
-        if pending:
-            with suppress(NotHost, OutcomeUnknown):  # the program gets these through the same reply
-                await pending[-1]
+            latest = self._waiting or self._in_flight
+            if latest is None:
+                return
+            reply = self._new_reply(latest)
+        with suppress(NotHost, OutcomeUnknown):  # the program gets these through its own replies
+            await reply
+
+    async def wait_until_stalled(self) -> None:
+        """Wait until a save has made no progress for `STALLED_S`, however long it has been in flight.
+
+        The time is counted in polls, so that it excludes a freeze of this process.
+        """
+        internals = HostInternals(self.host)
+        applied_index = 0
+        deliveries: dict[MemberId, Delivery] = {}
+        stalled_s = 0.0
+        while stalled_s < STALLED_S:
+            await trio.sleep(PROGRESS_POLL_S)
+            if self._in_flight is None or self.host.state.index > applied_index:
+                applied_index = self.host.state.index
+                stalled_s = 0.0
+                continue
+            earlier = deliveries
+            deliveries = internals.awaited_deliveries()
+            if any(
+                each.received_index >= self._sent_after_index and each != earlier.get(member, each)
+                for member, each in deliveries.items()
+            ):
+                internals.restart_commit_timeout()
+                stalled_s = 0.0
+            else:
+                stalled_s += PROGRESS_POLL_S
 
     async def _commit_waiting(self, proposer: CommandRunner) -> None:
         with self._lock:
             world = self.world
-            self._in_flight, self._waiting = self._waiting, []
+            self._in_flight, self._waiting = self._waiting, None
             self._is_urgent = False
         if world is None or not self._in_flight:  # `end` has failed the save meanwhile
             return
+        self._sent_after_index = self.host.state.index
         answer = parse_answer_untrusted(await proposer.commit(Save(world)))
         assert answer.outcome.error is None, answer.outcome.error
         with self._lock:
-            confirmed, self._in_flight = self._in_flight, []
+            confirmed, self._in_flight = self._in_flight, None
         self._changed.notify()
-        _call_all([partial(each.set_result, None) for each in confirmed])
+        _call_all([partial(each.set_result, None) for each in _take_replies(confirmed)])
+
+
+def _take_replies(batch: _Batch | None) -> list[Reply[None]]:
+    return [] if batch is None else batch.take_replies()
 
 
 def _call_all(calls: Sequence[Callable[[], None]]) -> None:

@@ -449,6 +449,10 @@ class Peers:
         """Return the labels of the messages that are still being delivered, for each member with a transfer."""
         return {member: peer.sender.held_labels() for member, peer in self._members.items() if peer.sender.active}
 
+    def acked_chunks(self) -> dict[MemberId, int]:
+        """Return `Sender.acked_chunks` for each member."""
+        return {member: peer.sender.acked_chunks for member, peer in self._members.items()}
+
     def cancel_labeled(self, member: MemberId, now: float) -> None:
         """Stop delivering the messages that `held_labels` lists for a member."""
         if (peer := self._members.get(member)) is not None:

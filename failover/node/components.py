@@ -162,7 +162,7 @@ class Components:
             context, self.requests, self.directory, self.divergence, is_group=startup.is_group
         )
         self.meetings = GenerationMeetings(context, self.directory, self.generations)
-        self.stalls = StallWatch(context)
+        self.stalls = StallWatch(context, lambda: self.host_changes.term)
         self.outages = OutageWatch(
             context,
             self.presence,

@@ -23,6 +23,7 @@ from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
 from failover.node.membership import presence
+from failover.node.recovery.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
 from failover.node.runtime.signals import Signal
 from failover.raft.core import Core
@@ -197,6 +198,14 @@ class HostInternals:
     def followers(self) -> dict[MemberId, FollowerStatus]:
         """See `Core.followers`."""
         return self._engine.with_core(Core.followers)
+
+    def awaited_deliveries(self) -> dict[MemberId, Delivery]:
+        """See `stall_watch.awaited_deliveries`."""
+        return awaited_deliveries(self._engine)
+
+    def restart_commit_timeout(self) -> None:
+        """See `Core.restart_commit_timeout`."""
+        self._engine.with_core(Core.restart_commit_timeout)
 
     def is_delivering_to(self, member: MemberId) -> bool:
         """Return whether the transport holds entries for a member."""

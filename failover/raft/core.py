@@ -331,6 +331,11 @@ class Core:
         if self._leader_role is not None:
             self._leader_role.replication.request_skip(member)
 
+    def restart_commit_timeout(self, now: float) -> None:
+        """Keep a leader from stepping down for lack of commits, because its entries are arriving, if slowly."""
+        if self._leader_role is not None:
+            self._leader_role.policy.restart_commit_timeout(now)
+
     def reserve_lease(self, now: float) -> float:
         """Return a time before which no other host can start, or -inf if this member is not the host.
 

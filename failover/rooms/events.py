@@ -64,7 +64,7 @@ class EventsMissed:
 
     This follows a return to a game that continued alone, a lost connection during which the room emitted more than
     1,024 events or 256 kB, or a backlog of more than 4,096 events or 4 MB that the program has not polled. It also
-    reports a connection that is too slow for the game's loop.
+    reports a connection that is too slow for the game's changes.
     """
 
     is_link_slow: bool = False

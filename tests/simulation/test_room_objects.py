@@ -29,4 +29,4 @@ def test_a_counter_on_a_class_fails_the_run(monkeypatch):
     monkeypatch.setattr(meadow.Sheep, "eaten", 0)
     monkeypatch.setattr(meadow.Sheep, "run", run)
     with pytest.raises(AssertionError, match=r"Sheep\.eaten has changed"):
-        simulate(sheep.Rules, seeds=[0], seconds=20)
+        simulate(sheep.Rules, seeds=range(3), seconds=20)  # in some runs, no sheep ever moves

@@ -192,6 +192,8 @@ class Sender:
         chunk would be resent before its ACK could arrive, so the new RTT would never be measured.
         """
         self._received_at = -INFINITE
+        self.acked_chunks = 0
+        """How many chunks the receiver has acknowledged, over all transfers."""
 
     @property
     def round_trip(self) -> RoundTripTime:
@@ -289,6 +291,7 @@ class Sender:
         self._timeouts = 0
         outgoing.acknowledged = True
         arrived = outgoing.apply_ack(frame.below, frame.bitmap)
+        self.acked_chunks += len(arrived)
         self._record_acked(outgoing, arrived, now)
         if outgoing.below == outgoing.count:
             self._close(outgoing, True)

@@ -48,6 +48,7 @@ BACKLOG_S = 0.5
 RELAY_SILENT_S = 3.0
 """The relay is pinged every second during a countdown, so this allows for one lost ping."""
 UNEXPLAINED = "moves are not being confirmed. Check each computer's disk and network"
+SLOW_LINK = "{} is still receiving the game over a slow connection"
 
 ListNetworks = Callable[[bool], Awaitable[Networks | None]]
 """Returns this computer's networks, or None on failure. The argument is whether to bypass any cache."""
@@ -148,6 +149,12 @@ class OutageWatch:
             return Outage(failing, self.is_offline, problem=describe_disks(failing))
         if self._engine.view.quorum_loss is not None:
             return Outage(missing, self.is_offline)
+        catching_up = self._stalls.catching_up
+        if self._context.me in catching_up:
+            return Outage((), self.is_offline, problem=SLOW_LINK.format("this computer"))
+        if catching_up:
+            name = self._name_of(catching_up[0])
+            return Outage((name,), self.is_offline, problem=SLOW_LINK.format(f"{name}'s computer"))
         return Outage((), self.is_offline, problem=UNEXPLAINED)
 
     def _decide(self, *, lost_entries: int, can_begin: bool) -> float | Wait | None:

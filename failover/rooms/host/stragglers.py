@@ -1,4 +1,4 @@
-"""Lets a player whose link cannot carry every tick skip ahead to a recent state.
+"""Lets a player whose link cannot carry every change skip ahead to a recent state.
 
 The game slows down only for the quorum. Any other member would fall further and further behind, so it is sent a
 snapshot in place of its backlog. A snapshot includes the replies to moves and the latest emitted events.
@@ -6,11 +6,14 @@ snapshot in place of its backlog. A snapshot includes the replies to moves and t
 
 from __future__ import annotations
 
-import math
 from collections import deque
+from typing import NoReturn
+
+import trio
 
 from failover import Host, MemberId
 from failover.node.member_internals import HostInternals
+from failover.node.runtime.signals import Poller
 from failover.rooms.protocol.view import RoomView
 
 REVIEW_INTERVAL_S = 0.25
@@ -26,7 +29,6 @@ class Stragglers:
     def __init__(self, host: Host[RoomView]) -> None:
         self._host = host
         self._internals = HostInternals(host)
-        self._reviewed_at = -math.inf
         self._recent: deque[tuple[float, int]] = deque()
         """The time and the applied index of each review within the last `LAG_MAX_S`."""
         self._overdue_index = 0
@@ -34,11 +36,18 @@ class Stragglers:
         self.behind: set[MemberId] = set()
         """The followers that lack such an entry. They get no streamed ticks, which leaves the link to the log."""
 
-    def review(self, now: float) -> None:
+    async def run(self) -> NoReturn:
+        """Review the followers while the log grows, and until those that respond have caught up."""
+        poller = Poller(self._internals.changed, REVIEW_INTERVAL_S)
+        is_idle = False
+        while True:
+            await poller.wait(is_idle=is_idle)
+            self._review(trio.current_time())
+            followers = self._internals.followers()
+            is_idle = not any(each.missing_bytes and each.silent_s <= SILENT_S for each in followers.values())
+
+    def _review(self, now: float) -> None:
         """Send a snapshot to each follower that is far behind, if that is faster and loses no event."""
-        if now < self._reviewed_at + REVIEW_INTERVAL_S:
-            return
-        self._reviewed_at = now
         view = self._host.state
         self._recent.append((now, view.index))
         while self._recent[0][0] <= now - LAG_MAX_S:

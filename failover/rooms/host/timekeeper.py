@@ -10,7 +10,6 @@ from failover import Host
 from failover.rooms.host.backlog import Backlog
 from failover.rooms.host.bottleneck import Bottleneck
 from failover.rooms.host.proposer import Proposer
-from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 
@@ -22,7 +21,7 @@ REST_SHARE = 0.1
 """A host that is behind still rests for this share of a tick's duration, in which it receives and runs moves."""
 
 
-async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer, stragglers: Stragglers) -> NoReturn:
+async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer) -> NoReturn:
     """Run the ticks and timers of the proposer's working state."""
     backlog = Backlog()
     changes_per_s = 0 if schema.is_streamed else sum(schema.tick_rates.values())
@@ -41,8 +40,6 @@ async def keep_time(schema: Schema, host: Host[RoomView], proposer: Proposer, st
         proposal = await proposer.advance(is_congested=is_congested)
         if proposal is not None:
             backlog.add(proposal.log_index, proposal.size, trio.current_time())
-        if schema.is_streamed or (schema.tick_rates and proposal is not None):
-            stragglers.review(began)
         if proposer.deadline < host.time + REST_MIN_S:
             rest_s = REST_SHARE * (trio.current_time() - began)
             await trio.sleep(min(max(rest_s, REST_MIN_S), REST_MAX_S))

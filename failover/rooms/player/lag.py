@@ -1,4 +1,4 @@
-"""Reports to a player that their connection cannot keep up with the game's ticks."""
+"""Reports to a player that their connection cannot keep up with the game's changes."""
 
 from __future__ import annotations
 
@@ -20,6 +20,8 @@ STEADY_S = 2.0
 BEHIND_S = 2.0
 """A large snapshot takes a while, so a member that lacks committed entries for this long is reported before it."""
 REPEAT_AFTER_S = 30.0
+IDLE_S = 2.0
+"""After this long with a complete log and no change, polling stops until the next change."""
 
 
 async def report_lag(member: Member[RoomView], notifier: Notifier, stream: StateReceiver) -> NoReturn:
@@ -29,7 +31,11 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
     polled_at = disturbed_at = complete_at = trio.current_time()
     lagged_at = -math.inf
     disk_stalled_at = -math.inf
+    changes = internals.changed.count
+    busy_at = polled_at
     while True:
+        if polled_at - busy_at >= IDLE_S and changes == internals.changed.count:
+            await internals.changed.wait()  # the gap then counts as a disturbance
         await internals.polled.wait()
         now = trio.current_time()
         log = internals.log_status()
@@ -47,5 +53,8 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
             if now - lagged_at >= REPEAT_AFTER_S:
                 notifier.notify(EventsMissed(is_link_slow=True))
             lagged_at = now
+        if complete_at < now or is_stream_slow or changes != internals.changed.count:
+            busy_at = now
+        changes = internals.changed.count
         snapshots = internals.snapshots_received
         polled_at = now

@@ -95,7 +95,6 @@ class Link:
 
         self.name = name
         self._plays = plays
-        self._has_ticks = bool(schema.tick_rates)
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
@@ -229,8 +228,7 @@ class Link:
         receiver = StateReceiver(self._member, self._on_streamed)
         self._nursery.start_soon(self._publish_changes, receiver)
         self._nursery.start_soon(self.live.run, self._member)
-        if self._has_ticks:
-            self._nursery.start_soon(report_lag, self._member, self.notifier, receiver)
+        self._nursery.start_soon(report_lag, self._member, self.notifier, receiver)
         await self.outbox.run(self._member, arrival_match, self._publish)
 
     async def _publish_changes(self, receiver: StateReceiver) -> NoReturn:

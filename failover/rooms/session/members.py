@@ -83,7 +83,10 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         on_command=runtime.on_command,
     )
     runner: CommandRunner = proposer
-    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer, stragglers)]
+    tasks: list[Callable[[], Awaitable[None]]] = [
+        partial(keep_time, options.schema, host, proposer),
+        stragglers.run,
+    ]
     if options.schema.is_streamed:
         tasks.append(sender.run)
     if needs_legacy_proposer(host):
