@@ -234,12 +234,16 @@ class Hosting:
         While the host's saves are failing, it holds a warning that is not urgent.
         """
         self._is_prompt_used = True
+        if self._room.is_closed:
+            return self._room.prompt
+        if self._is_closed:  # under trio, the room closes a moment later
+            return None
         prompt = self._room.prompt
         problem = self._problem
         if problem is not None and (prompt is None or not prompt.is_urgent):
             return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
         host = self._coordinator.unsaved_host
-        if host is None or self._is_closed or (prompt is not None and prompt.is_urgent):
+        if host is None or (prompt is not None and prompt.is_urgent):
             return prompt
         if prompt is None:
             return Prompt(_unsaved_warning(host), (), seconds_left=None, is_urgent=False)

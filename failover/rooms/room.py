@@ -273,12 +273,14 @@ class Room(Generic[View, Lobby, Live]):
         """What to show about a pause or a split, with the player's choices, or None. Draw it in every frame.
 
         Like `view`, it is updated by `poll`, but its countdown causes no event. In a program that never polls, it
-        is always current.
+        is always current. Once the room is closed, it is None if this program closed it. Otherwise, as after a
+        kick, it has the reason and no choices.
         """
         connectivity = self._link.connectivity
         connectivity.on_prompt_read()
         if self.is_closed:
-            return None
+            closed = self._link.notifier.closed_from_outside
+            return None if closed is None else Prompt(str(closed), (), seconds_left=None, is_urgent=True)
         status = self._interruption if self._link.notifier.polls else connectivity.status
         return status.prompt(self._choose)
 

@@ -143,10 +143,8 @@ class Controls:
                 pass
             case PlayerChanged(change="disconnected" | "reconnected", seat=int()):
                 pass  # phones lock all the time, and the list of players shows it
-            case Paused() | Split():
+            case Paused() | Split() | RoomClosed():
                 self.notify("", 0)  # the prompt replaces any earlier notice
-            case RoomClosed():
-                self.notify(str(event), math.inf)
             case MoveRejected(move="new_game") if event.reason.startswith("Unknown move"):
                 self._replace_room()
             case MoveRejected() if event.reason.startswith("Unknown move"):

@@ -8,8 +8,6 @@ from failover.rooms import Room
 
 def handle_prompt(game: Hosting | Room[Any], keys: list[int], banner: str = "") -> tuple[str, str]:
     """Make the choice whose initial was pressed. Return the banner, and the small notice below the field."""
-    if game.is_closed:
-        return "You are no longer in this game.", ""
     prompt = game.prompt
     if prompt is None:
         return banner, ""

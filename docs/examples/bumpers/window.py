@@ -59,8 +59,6 @@ def prompt_text(room: Room[World]) -> str:
 
 
 def banner(room: Room[World]) -> str:
-    if room.is_closed:
-        return "The room is closed."
     if room.prompt and room.prompt.is_urgent:
         return prompt_text(room)
     if room.phase == "connecting":

@@ -147,9 +147,7 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             self.build_player(match, 1 - bottom, 608)
             if not is_asking:
                 self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
-        if room.is_closed:
-            self.headline("The room is closed.")
-        elif self.prompt and is_asking:
+        if self.prompt and is_asking:
             self.build_prompt(self.prompt)
         elif room.phase == "connecting":
             self.headline("Waiting for the others.")

@@ -36,7 +36,7 @@ class Choice(Generic[Result]):
 
 @dataclass(frozen=True)
 class Prompt(Generic[Result]):
-    """Why the game is paused or split, and what the player can do. `str(prompt)` has all of it, for a terminal."""
+    """Why the game is paused, split or closed, and what the player can do. In a terminal, print `str(prompt)`."""
 
     text: str
     """A few sentences, which include any countdown. Wrap them."""

@@ -196,10 +196,10 @@ class Link:
             )
         )
 
-    def close(self, reason: str) -> list[str]:
+    def close(self, reason: str, *, is_requested: bool) -> list[str]:
         """Emit `RoomClosed` unless that has been done, and fail the pending calls. Return their names."""
         self.outbox.abandon_request()
-        self.notifier.close(reason)
+        self.notifier.close(reason, is_requested=is_requested)
         unsent = self.outbox.fail_all()
         self.notifier.notify()
         return unsent

@@ -25,6 +25,8 @@ class Notifier:
         """Wakes the trio tasks, without waking the player's thread."""
         self.is_closed = False
         """Whether `RoomClosed` has been queued."""
+        self.closed_from_outside: RoomClosed | None = None
+        """That event, unless the program itself has asked to close the room."""
         self.polls = 0
         """How often the program has asked for events."""
         self.announced = Signal()
@@ -95,9 +97,11 @@ class Notifier:
         while not condition() and not self.is_closed:
             await self.changed.wait()
 
-    def close(self, reason: str) -> None:
+    def close(self, reason: str, *, is_requested: bool) -> None:
         """Queue `RoomClosed`, unless that has been done. The caller must then call `notify`."""
         if not self.is_closed:
-            self.queue(RoomClosed(reason))  # first, so that a reader that sees `is_closed` gets the event
+            event = RoomClosed(reason)
+            self.closed_from_outside = None if is_requested else event
+            self.queue(event)  # first, so that a reader that sees `is_closed` gets the event
             self.is_closed = True
             self.announced.notify()

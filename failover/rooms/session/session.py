@@ -281,7 +281,7 @@ class Session:
             self.state = SessionState.JOINED
 
     def _close_link(self, reason: str) -> None:
-        if unsent := self.link.close(reason):
+        if unsent := self.link.close(reason, is_requested=self._close_requested.is_set()):
             message = f"the room was closed before these could be sent: {', '.join(unsent)}"
             self._options.runtime.log_problem(logging.WARNING, message)
 

@@ -176,4 +176,15 @@ async def test_a_removed_host_stops_its_server_before_the_game_closes(arena):
     await until(lambda: ben.hosting.is_closed)
     assert ben.epoch is None
     assert ben.events[-1] == RoomClosed("You were removed from the room.")
+    assert str(ben.hosting.prompt) == "You were removed from the room."
     assert (await host_among(ada)).world == "Ben's"
+
+
+async def test_a_game_that_the_program_has_closed_has_no_prompt(arena):
+    (ada,) = await arena.gather(1)
+    ada.hosting.resign("the port is taken")
+    await until(lambda: ada.hosting.prompt)
+    ada.hosting.close()
+    assert ada.hosting.prompt is None
+    await ada.laptop.close()
+    assert ada.hosting.prompt is None

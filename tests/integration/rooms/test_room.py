@@ -9,7 +9,7 @@ import pytest
 import trio
 
 import failover
-from failover import Closed, NotAdmitted
+from failover import Closed, NotAdmitted, Prompt
 from failover.rooms import (
     HostMigrated,
     InvalidMove,
@@ -216,10 +216,16 @@ async def test_a_kicked_player_is_informed_and_the_code_changes(party):
     await ada.room.kick(2)
     await cyn.until(lambda room: room.is_closed)
     assert cyn.seen(RoomClosed) == [RoomClosed("You were removed from the room.")]
+    await cyn.close()
+    assert cyn.room.prompt == Prompt("You were removed from the room.", (), seconds_left=None, is_urgent=True)
     with pytest.raises(Closed):
         await cyn.room.send(Diary.write, "hello")
     await ben.until(lambda room: "leave Cyn" in room.view.lines and room.code != code)
     assert sorted(room.name for room in saved_rooms(Diary)) == ["Ada", "Ben"]
+    ben.room.leave()
+    await ben.close()
+    await ada.close()
+    assert ada.room.prompt is ben.room.prompt is None
 
 
 async def test_a_player_who_was_kicked_while_away_can_join_again_with_the_new_code(party):
