@@ -225,7 +225,7 @@ class GenerationMet(_Event):
 
     The member then reports a `Stopped` event with the error `Superseded`. Reopen it to complete the switch.
 
-    The event is repeated when `has_host` or `is_split` changes.
+    The event is repeated when `has_host`, `is_split` or `kicked` changes.
     """
 
     member: MemberId
@@ -247,6 +247,11 @@ class GenerationMet(_Event):
     """The other member's display name."""
     is_verified: bool = True
     """False if a room has found the member by a code, but has no proof that it is from the same game."""
+    kicked: tuple[str, ...] = ()
+    """In a split, the names of those who were removed from this branch after the fork, which rejoining undoes.
+
+    An empty name stands for any removals that this member has missed, because it caught up from a snapshot.
+    """
 
 
 @dataclass(frozen=True, slots=True, eq=False, repr=False)

@@ -432,10 +432,18 @@ class DiskFailing:
     """Sent to all members four times a second while the sender's writes fail or hang, to explain a pause."""
 
 
+@immutable
+class Waiting:
+    """Sent by a room's member to its connected peers during a pause, if it would continue on their behalf."""
+
+    founder: MemberId | None
+    """The member that should continue alone, which may be the sender, or None if no player has chosen to."""
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
-    | {Inquiry, InquiryAnswer}
+    | {Inquiry, InquiryAnswer, Waiting}
 )
 
 ONE_WAY_KINDS: frozenset[type] = frozenset(
@@ -447,6 +455,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         messages.FitnessHandover,
         ShortCodeState,
         DiskFailing,
+        Waiting,
     }
 )
 """Routine messages that get no reply. The silence after one of them is no sign of a broken path."""
@@ -481,5 +490,6 @@ WIRE = Codec(
         88: DiskFailing,
         89: Inquiry,
         90: InquiryAnswer,
+        91: Waiting,
     }
 )

@@ -9,7 +9,7 @@ import trio
 
 from failover.encoding.bounds import INT_MAX
 from failover.errors import FailoverError, MalformedBytes, StorageCorrupt
-from failover.ids import LogIndex, MemberId
+from failover.ids import Generation, LogIndex, MemberId
 from failover.net.lan.mdns import ZeroconfMdns
 from failover.net.peers import Peers
 from failover.net.sockets import CountsLosses, UdpTransport
@@ -31,6 +31,7 @@ from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
+from failover.node.recovery.continuation import Continuation
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.game_search import GameSearch
 from failover.node.recovery.generation_meetings import GenerationMeetings
@@ -40,6 +41,7 @@ from failover.node.recovery.outage_watch import OutageWatch
 from failover.node.recovery.snapshots import Snapshots
 from failover.node.recovery.stall_watch import StallWatch
 from failover.node.recovery.standings import Standings
+from failover.node.recovery.typed_game import TypedGame
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
 from failover.node.requests.unreliable import UnreliableMessages
@@ -161,14 +163,18 @@ class Components:
         self.generations = Generations(
             context, self.requests, self.directory, self.divergence, is_group=startup.is_group
         )
-        self.meetings = GenerationMeetings(context, self.directory, self.generations)
         self.stalls = StallWatch(context, lambda: self.host_changes.term)
+        self.meetings = GenerationMeetings(
+            context, self.directory, self.generations, TypedGame(clock, self._generation_of)
+        )
+        self.continuation = Continuation(context, self.directory, self.generations, self.meetings)
         self.outages = OutageWatch(
             context,
             self.presence,
             self.generations,
             self.own_address.list_networks,
             stalls=self.stalls,
+            continuation=self.continuation,
             missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
             name_of=lambda member: self.directory.info(member).sanitized().name,
         )
@@ -193,6 +199,9 @@ class Components:
             self.requests.close,
             self.unreliable.stop,
         )
+
+    def _generation_of(self, member: MemberId) -> Generation | None:
+        return self.meetings.generation_of(member) or self.search.answers.generation_of(member)
 
     def _is_present(self, member: MemberId) -> bool:
         return any(each.id == member and each.is_connected for each in self.presence.members)

@@ -31,12 +31,13 @@ from failover.messages import (
     PresenceReport,
     RejoinRequest,
     ShortCodeState,
+    Waiting,
 )
 from failover.node.components import Components
 from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import Effects
-from failover.raft.messages import Entry
+from failover.raft.messages import Entry, PreVoteResponse
 from failover.raft.status import CoreView
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember, SystemAction
@@ -162,6 +163,9 @@ class Dispatcher:
         elif isinstance(action, RemoveMember):
             self._components.lifecycle.was_removed |= action.member == self._me
             self._components.presence.disconnect(action.member)
+            if action.is_removal:
+                index = self._components.replica.applied_index
+                self._components.meetings.kicks.record(index, before.name_of(action.member))
             self._report_departure(action, before)
 
     def _report_departure(self, action: RemoveMember, before: ClusterInfo) -> None:
@@ -182,6 +186,7 @@ class Dispatcher:
     def _on_restored(self, term: Term) -> None:
         parts = self._components
         parts.directory.sync()
+        parts.meetings.kicks.record_snapshot(parts.replica.applied_index)
         self._report_version()
         # In an idle game, no entry follows the snapshot that would report the host.
         if term > parts.host_changes.term and parts.replica.cluster_info is not None:
@@ -228,6 +233,10 @@ class Dispatcher:
                 parts.stalls.on_report(sender)
             case ShortCodeState():
                 parts.short_codes.on_state(sender, message)
+            case PreVoteResponse():
+                parts.continuation.probes.on_response(sender, message)
+            case Waiting():
+                parts.continuation.on_report(sender, message)
 
     def _introduce_members_to(self, member: MemberId) -> None:
         parts = self._components
@@ -246,6 +255,8 @@ class Dispatcher:
                 parts.joiners.on_request(sender, message)
             case Lineage() if parts.meetings.is_relative(sender):
                 parts.meetings.on_lineage(sender, message)
+            case Waiting() if parts.meetings.is_relative(sender):
+                parts.continuation.on_report(sender, message)
             case Inquiry():
                 parts.standings.on_inquiry(sender, message)
                 parts.search.on_inquiry(sender)
@@ -271,4 +282,5 @@ class Dispatcher:
             # The peer's report is out of date. This member has already applied the log up to `index`, and is still
             # in the cluster.
             return
-        parts.context.stop_as_removed()
+        if parts.lifecycle.was_removed or not parts.meetings.typed_game.defers_removal(parts.engine.generation):
+            parts.context.stop_as_removed()

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Protocol
 
-from failover.ids import Epoch, MemberId
+from failover.ids import Epoch, LogIndex, MemberId
 from failover.net.addresses import Address, AnyAddress, RelayedAddress
 from failover.net.datagram import FRAMES_SIZE_MAX
 from failover.net.frames import STREAM_SIZE_MAX, Direction
@@ -23,6 +23,7 @@ from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
 from failover.node.membership import presence
+from failover.node.recovery.continuation import Continuation
 from failover.node.recovery.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
 from failover.node.runtime.signals import Signal
@@ -64,9 +65,18 @@ class MemberInternals:
         return self._parts.presence.polled
 
     @property
+    def continuation(self) -> Continuation:
+        """Ends a pause together with the connected peers."""
+        return self._parts.continuation
+
+    @property
     def storage_error(self) -> str:
         """See `Status.storage_error`."""
         return self._parts.lifecycle.storage_error
+
+    def record_kick(self, index: int, name: str) -> None:
+        """Add a person who is not a member to `GenerationMet.kicked`, for forks before the entry at `index`."""
+        self._parts.meetings.kicks.record(LogIndex(index), name)
 
     def relay_status(self) -> RelayStatus | None:
         """See `Status.relay`."""

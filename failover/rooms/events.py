@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal, Self
 
 from failover import Outage
-from failover.node.recovery.interruption import describe_unverified
+from failover.node.recovery.interruption import describe_paused_copy, describe_unverified
 
 
 class _Rewordable:
@@ -237,10 +237,7 @@ class Split:
         if not self.is_verified:
             return describe_unverified(self.others[0])
         if not self.can_rejoin:
-            return (
-                f"The game has split: {' and '.join(self.others)}'s copy has moves that yours lacks, and is "
-                "paused. They can give it up and join you, or continue it so that you can join them."
-            )
+            return describe_paused_copy(self.others)
         return (
             f"The game has split: {', '.join(self.others)} continued separately. To play together again, one side "
             "must give up its moves and join the other."

@@ -39,6 +39,7 @@ from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, enc
 
 ROOM_SIZE_MAX = 4 * STATE_MAX
 """A bound on the encoded room, which also holds the timers' arguments and the result."""
+KICKED_KEPT = 16
 REJECTED_KEPT = 4096
 
 
@@ -70,6 +71,7 @@ class RoomMachine:
         self._generation = b""
         self._last_revisions: dict[bytes, int] = {}
         self._rejected = deque([0], maxlen=REJECTED_KEPT)
+        self._kicked_guests: deque[tuple[int, str]] = deque(maxlen=KICKED_KEPT)
         self._was_move = False
         self._changed = Signal()
         self._rescheduled = Signal()
@@ -147,6 +149,9 @@ class RoomMachine:
         self.room = decode_room_untrusted(encoded)
         self._encoded = encoded
         self._events.on_change(before, self.room, self._index)
+        if before.guests and not self.room.guest_code:  # a kick clears the code
+            kicked = [each for each in before.people if each.is_guest and self.room.find(each.id) is None]
+            self._kicked_guests.extend((self._index, each.name) for each in kicked)
         self._was_move = count_accepted(change) > 0
         return change.reply
 
@@ -191,6 +196,7 @@ class RoomMachine:
             is_current=self._cluster_version >= PROTOCOL_VERSION and not self.room.is_legacy,
             generation=self._generation,
             last_revisions=self._last_revisions,
+            kicked_guests=self._kicked_guests,
         )
 
     def snapshot(self) -> Iterator[bytes]:

@@ -27,6 +27,7 @@ from failover.rooms.game import (
 )
 from failover.rooms.player import handover, kicking
 from failover.rooms.player.computers import Computer, list_computers, next_host_name
+from failover.rooms.player.connectivity import continue_together
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
 from failover.rooms.player.outbox import Call
@@ -482,12 +483,13 @@ class Room(Generic[View, Lobby, Live]):
     def continue_alone(self) -> Reply[None]:
         """End a pause without the missing players, who count as disconnected until they return.
 
-        This copy lacks any moves that only the missing players received. They keep those, and any that they make
-        later, so both sides may get a `Split` event when they meet again.
+        The players who are present continue together, from the newest of their copies. That copy lacks any moves
+        that only the missing players received. They keep those, and any that they make later, so both sides may
+        get a `Split` event when they meet again.
         """
         if not self.is_paused:
             return self._rejected("continue_alone", "The game is not paused.")
-        return self._spawn("continue_alone", lambda member: member.continue_alone(accept_loss=True))
+        return self._spawn("continue_alone", continue_together)
 
     def rejoin(self) -> Reply[None]:
         """End a `Split` by giving up this copy of the game, and joining that of the first player in the event.

@@ -23,7 +23,10 @@ NOTE_LAST_MOVE = "last move"
 """The index of the last play in the snapshot that this member took last."""
 NOTE_TERMS = "terms"
 """Where the latest terms end in that snapshot. The first item is the snapshot's own last entry."""
+NOTE_KICKS = "kicks"
+"""The latest removals in this member's history."""
 OWN_TERMS_MAX = 64
+KICKS_MAX = 16
 LOG_ENDS_MAX = 32
 
 
@@ -44,7 +47,32 @@ class _Terms:
     ends: tuple[TermEnd, ...]
 
 
-_CODEC = Codec({1: _LogEnds, 2: _LastMove, 3: _Terms})
+@immutable
+class Kick:
+    """A removal that another player requested."""
+
+    index: LogIndex
+    name: str
+    """The removed player's name, or "" for any removals in a snapshot that ends at `index`."""
+
+
+@immutable
+class _Kicks:
+    kicks: tuple[Kick, ...]
+
+
+_CODEC = Codec({1: _LogEnds, 2: _LastMove, 3: _Terms, 4: _Kicks})
+
+
+def encode_kicks(kicks: tuple[Kick, ...]) -> bytes:
+    """Return the value for `NOTE_KICKS`."""
+    return _CODEC.encode(_Kicks(kicks))
+
+
+def stored_kicks(storage: Storage) -> tuple[Kick, ...]:
+    """Return the items of `NOTE_KICKS`, oldest first."""
+    note = storage.get_note(NOTE_KICKS)
+    return cast(_Kicks, _CODEC.decode_untrusted(note)).kicks if note else ()
 
 
 def encode_log_ends(ends: Iterable[LogEnd]) -> bytes:

@@ -35,6 +35,7 @@ from failover.node.bootstrap.fallback import NOTE_FALL_BACK_NOW, NOTE_FALLBACK, 
 from failover.node.bootstrap.history_notes import (
     NOTE_DEPARTURES,
     NOTE_GIVEN_UP,
+    NOTE_KICKS,
     NOTE_LAST_MOVE,
     NOTE_TERMS,
     encode_log_ends,
@@ -250,6 +251,7 @@ async def rejoin(
         NOTE_VOTES_FROM: b"%d" % answer.index,
         NOTE_DEPARTURES: encode_log_ends(_departures(storage, plan.left)),
         NOTE_GIVEN_UP: None,
+        NOTE_KICKS: None,
         NOTE_LAST_MOVE: None,
         NOTE_TERMS: None,
         NOTE_ONLY_COPY: os.fsencode(Path(report.archive).name),
@@ -270,7 +272,7 @@ def fall_back_if_asked(storage: Storage, entropy: Entropy) -> None:
     """Abandon an unfinished rejoin if `continue_alone` has asked for that. See `fallback`."""
     if abandoned := storage.get_note(NOTE_FALL_BACK_NOW):
         past = abandoned + (storage.get_note(NOTE_PAST_GENERATIONS) or b"")
-        notes = dict.fromkeys((NOTE_VOTES_FROM, NOTE_LAST_MOVE, NOTE_TERMS, NOTE_DISCARDED))
+        notes = dict.fromkeys((NOTE_VOTES_FROM, NOTE_LAST_MOVE, NOTE_TERMS, NOTE_KICKS, NOTE_DISCARDED))
         restore_history(storage, notes | {NOTE_PAST_GENERATIONS: past}, entropy)
 
 

@@ -103,7 +103,11 @@ class MeetingFacts:
     no_quorum_s: float | None
     """How long this member has lacked a quorum, or None if it has a leader or may be about to elect one."""
     may_join: bool = True
-    """False if `Settings.rejoins` is off, or if the other side cannot take this member back."""
+    """False if `Settings.rejoins` is off, the other side cannot take this member back, or the player has asked for
+    another copy.
+    """
+    is_preferred: bool = False
+    """Whether the player has asked for the other side's copy."""
     yields: bool = False
     is_witness: bool = False
     peer_keeps_play: bool = True
@@ -188,6 +192,8 @@ def _should_move(facts: MeetingFacts, timers: MeetingTimers) -> bool:
     """Return whether this member, which has nothing to lose, is the one that moves."""
     if not (facts.may_join and facts.theirs.has_host):
         return False
+    if facts.is_preferred and facts.theirs.has_played:
+        return True  # waiting would let this side elect a host and play
     if facts.ours.has_host:
         return facts.ours.has_played is False and (facts.theirs.has_played is not False or facts.yields)
     if facts.no_quorum_s is None:

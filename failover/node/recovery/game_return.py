@@ -45,6 +45,8 @@ class _Answered:
     since: float
     timers: MeetingTimers = MeetingTimers()
     step: Step = Step.WAIT
+    kicked: tuple[str, ...] = ()
+    """The value in the latest `GenerationMet` event."""
 
     @property
     def generation(self) -> Generation:
@@ -107,6 +109,10 @@ class GameReturn:
         """Return whether a peer has reported this member's standing."""
         return member in self._answered or member in self._answered_by_older
 
+    def generation_of(self, member: MemberId) -> Generation | None:
+        """Return the generation from which a peer is answering, if any."""
+        return self._answered[member].generation if member in self._answered else None
+
     def is_awaited(self, member: MemberId) -> bool:
         """Return whether the player is being asked about joining a peer, or is waiting for its game."""
         return member in self._answered and self._answered[member].step in (Step.ASK, Step.REPORT_PAUSE)
@@ -132,7 +138,7 @@ class GameReturn:
         peer = _Answered(sender, name, route, Standing(answer.standing), answer.lineage, is_verified, now)
         if (last := self._answered.get(sender)) is not None:
             if (last.generation, last.is_verified) == (peer.generation, peer.is_verified):
-                peer = replace(peer, since=last.since, timers=last.timers, step=last.step)
+                peer = replace(peer, since=last.since, timers=last.timers, step=last.step, kicked=last.kicked)
             else:
                 self._set_step(last, Step.WAIT)
         self._answered[sender] = peer
@@ -162,7 +168,8 @@ class GameReturn:
         if peer.step is Step.JOIN and leaving.stop_if_log_ends_at(self._engine, comparison.end):
             self._leave(peer, comparison)
         elif peer.step is Step.STOP:
-            self._context.stop_as_removed()
+            if not self._meetings.typed_game.defers_removal(peer.generation):
+                self._context.stop_as_removed()
         elif peer.step is Step.REPORT_REMOVAL:
             self._report_exclusion(peer.route, f"you were removed from {peer.name}'s game")
         elif peer.step is Step.REPORT_PAUSE:
@@ -199,7 +206,9 @@ class GameReturn:
         peer.step = step
         if step is Step.CONNECT and not peer.lineage.has_host:
             self._paused_peers[peer.member] = (peer.name, self._context.loop.clock())
-        if is_split != was_split:
+        kicked = self._meetings.kicks.after(self._compare(peer).matched) if is_split else ()
+        if is_split != was_split or kicked != peer.kicked:
+            peer.kicked = kicked
             self._meetings.forget(peer.member)  # its events about this peer must not contradict these
             index = self._compare(peer).shared.index
             event = GenerationMet(
@@ -210,6 +219,7 @@ class GameReturn:
                 is_split=is_split,
                 name=peer.name,
                 is_verified=peer.is_verified,
+                kicked=kicked,
             )
             self._context.events.put(event)
 

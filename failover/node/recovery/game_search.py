@@ -109,6 +109,7 @@ class GameSearch:
         self.answers = GameReturn(context, directory, generations, meetings, self._inquiries, trust)
         self.rejoin_failure = startup.rejoin_failure
         """See `StartupState.rejoin_failure`."""
+        self.typed_game = meetings.typed_game
         self._contacts: dict[MemberId, _Lead] = {}
         self._callers: dict[MemberId, _Lead] = {}
         self._missing_since: dict[MemberId, float] = {}
@@ -123,7 +124,7 @@ class GameSearch:
     @property
     def _is_idle(self) -> bool:
         """Whether the game is running, with no peer to ask and none in another generation."""
-        has_leads = self._contacts or self._callers or self._missing_since
+        has_leads = self._contacts or self._callers or self._missing_since or self.typed_game.is_pending
         foreign = self._engine.with_peers(lambda peers, _: peers.of_other_generations)
         return self._engine.view.leader is not None and not (has_leads or foreign or self._directory.former)
 
@@ -142,6 +143,8 @@ class GameSearch:
             ticket = await self._directory.names.with_addresses(ticket)
         credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
         contacts = [each for each in ticket.contacts if each.member != self._context.me]
+        if is_typed:
+            self.typed_game.set_contacts([each.member for each in contacts])
         for contact in contacts:
             earlier = self._contacts.get(contact.member)
             was_typed = earlier is not None and earlier.route.is_typed
@@ -172,6 +175,7 @@ class GameSearch:
         await trio.sleep(POLL_S)  # this member's own side does not answer once it is connected
         if typed and not any(map(self._has_responded, self._contacts)):
             await self._look_up(typed, is_typed=True)
+            self.typed_game.on_lookup_failed()
         while True:
             await trio.sleep(LOOKUP_S)
             interval_s = LOOKUP_S
@@ -222,8 +226,7 @@ class GameSearch:
 
     @property
     def _is_paused(self) -> bool:
-        view = self._engine.view
-        return view.leader is None and view.quorum_loss is not None
+        return self._meetings.no_quorum_s is not None
 
     @property
     def _has_company(self) -> bool:
@@ -236,6 +239,8 @@ class GameSearch:
         if self._engine.is_stopped:
             return
         self._trust.record_connected(filter(self._meetings.is_in_contact, self._directory.members))
+        if self._engine.view.leader is not None:
+            self.typed_game.on_running(self._engine.generation)
         self._callers = self._unexpired(self._callers)
         if not self._is_paused:
             self._contacts = self._unexpired(self._contacts)

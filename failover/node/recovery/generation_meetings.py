@@ -21,6 +21,8 @@ from failover.node.recovery import fork_rules, leaving
 from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.histories import Histories
+from failover.node.recovery.kicks import Kicks
+from failover.node.recovery.typed_game import TypedGame
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.signals import Poller
 from failover.node.runtime.trio_tools import ki_protected
@@ -45,6 +47,8 @@ class _Meeting:
     sent: Side | None = None
     """What the peer was last sent about this side."""
     reported: GenerationMet | None = None
+    may_follow: bool = False
+    """Whether this member would join the peer's generation by itself, once that has a host."""
 
     @property
     def generation(self) -> Generation:
@@ -55,7 +59,15 @@ class _Meeting:
 class GenerationMeetings:
     """Tracks the peers in other generations with which this member can connect as a member."""
 
-    def __init__(self, context: NodeContext, directory: PeerDirectory, generations: Generations) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        directory: PeerDirectory,
+        generations: Generations,
+        typed_game: TypedGame,
+    ) -> None:
+        self.kicks = Kicks(context)
+        self.typed_game = typed_game
         self._context, self._directory, self._generations = context, directory, generations
         self._loop, self._engine, self._replica = context.loop, context.loop.engine, context.replica
         self._histories = Histories(context, generations)
@@ -64,6 +76,7 @@ class GenerationMeetings:
             self._engine.writer.run(partial(context.storage.set_note, NOTE_REFUSED_BY, b""), lambda _: None)
         self._meetings: dict[MemberId, _Meeting] = {}
         self._no_quorum_since: float | None = None
+        self._no_leader_since: float | None = None
 
     def is_relative(self, sender: MemberId) -> bool:
         """Return whether `sender` is a current or former member. No other peer can be in another generation."""
@@ -80,6 +93,22 @@ class GenerationMeetings:
             return False
         return member not in self._foreign_peers() or self._is_reporting(member)
 
+    def generation_of(self, member: MemberId) -> Generation | None:
+        """Return the generation of a peer that `is_in_contact`, or else None."""
+        if self._is_reporting(member):
+            return self._meetings[member].generation
+        return self._engine.generation if self.is_in_contact(member) else None
+
+    @property
+    def no_quorum_s(self) -> float | None:
+        """See `MeetingFacts`. Voters that respond but cannot elect a leader, as with a full disk, do not count."""
+        now = self._loop.clock()
+        if self._no_quorum_since is not None:
+            return now - self._no_quorum_since
+        if self._no_leader_since is not None and now - self._no_leader_since >= fork_rules.OUTAGE_S:
+            return now - self._no_leader_since
+        return None
+
     def is_meeting(self, generation: Generation) -> bool:
         """Return whether a member of `generation` that has a host is reporting to this member."""
         met = self._met_in(generation)
@@ -89,6 +118,20 @@ class GenerationMeetings:
         meeting = self._meetings.get(member)
         is_recent = meeting is not None and self._loop.clock() - meeting.heard_at <= EXPIRY_S
         return is_recent and member in self._foreign_peers()
+
+    @property
+    def ahead(self) -> dict[MemberId, bool]:
+        """The peers that this member would follow, if they have a host (True) or else further play (False)."""
+        followed = {member: each.theirs for member, each in self._reporting().items() if each.may_follow}
+        return {member: each.has_host for member, each in followed.items() if each.has_host or _has_played(each)}
+
+    @property
+    def diverged(self) -> set[MemberId]:
+        """The peers that this member would not follow by itself."""
+        return {member for member, each in self._reporting().items() if not each.may_follow}
+
+    def _reporting(self) -> dict[MemberId, _Meeting]:
+        return {member: each for member, each in sorted(self._meetings.items()) if self._is_reporting(member)}
 
     def forget(self, member: MemberId) -> None:
         """Treat a peer's next report as its first."""
@@ -129,6 +172,7 @@ class GenerationMeetings:
         view, now = self._engine.view, self._loop.clock()
         has_no_quorum = view.leader is None and view.quorum_loss is not None
         self._no_quorum_since = fork_rules.held_since(self._no_quorum_since, has_no_quorum, now)
+        self._no_leader_since = fork_rules.held_since(self._no_leader_since, view.leader is None, now)
         if not self.is_settled:
             return
         connected = self._foreign_peers()
@@ -158,6 +202,7 @@ class GenerationMeetings:
         facts = self.facts_about(meeting.theirs, comparison)
         decision = fork_rules.decide(facts, meeting.timers, now)
         meeting.timers = decision.timers
+        meeting.may_follow = facts.may_join and not comparison.needs_consent
         if meeting.sent != facts.ours:
             meeting.sent = facts.ours
             self._send(member, meeting.theirs, facts.ours.has_played, comparison.matched)
@@ -165,26 +210,27 @@ class GenerationMeetings:
             name = self._directory.info(member).sanitized().name
             index = comparison.shared.index
             is_split = decision.report is Report.SPLIT
-            self._report(
-                meeting, GenerationMet(member, meeting.generation, index, meeting.theirs.has_host, is_split, name)
-            )
+            kicked = self.kicks.after(comparison.matched) if is_split else ()
+            has_host = meeting.theirs.has_host
+            event = GenerationMet(member, meeting.generation, index, has_host, is_split, name, kicked=kicked)
+            self._report(meeting, event)
         if decision.joins and leaving.stop_if_log_ends_at(self._engine, comparison.end):
             self._leave(meeting, comparison, attempts=1)
 
     def facts_about(self, theirs: Lineage, comparison: Comparison) -> MeetingFacts:
         """Collect the inputs of `fork_rules.decide`."""
         is_witness = self._replica.is_witness
-        they_played = theirs.has_played if isinstance(theirs, LineageWithMoves) else None
-        is_allowed = self._context.settings.rejoins and theirs.line[0].generation != self._refused_by
-        no_quorum_s = None if self._no_quorum_since is None else self._loop.clock() - self._no_quorum_since
+        generation = theirs.line[0].generation
+        is_allowed = self._context.settings.rejoins and generation != self._refused_by
         return MeetingFacts(
             ours=Side(self._has_host(), fork_rules.has_played(comparison, is_witness=is_witness)),
-            theirs=Side(theirs.has_host, they_played),
+            theirs=Side(theirs.has_host, _has_played(theirs)),
             is_safe_to_leave=fork_rules.is_safe_to_leave(
                 comparison, is_abandoned_witness=is_witness and self._have_all_voters_left()
             ),
-            no_quorum_s=no_quorum_s,
-            may_join=is_allowed and self._can_admit(theirs),
+            no_quorum_s=self.no_quorum_s,
+            may_join=is_allowed and self._can_admit(theirs) and not self.typed_game.rules_out(generation),
+            is_preferred=self.typed_game.prefers(generation),
             yields=self._yields_to(theirs),
             is_witness=is_witness,
             peer_keeps_play=isinstance(theirs, LineageWithLogEnds),
@@ -318,5 +364,9 @@ class GenerationMeetings:
         leaving.leave(self._context, self._generations, plan)
 
 
-def _outline(event: GenerationMet) -> tuple[Generation, bool, bool]:
-    return event.generation, event.has_host, event.is_split
+def _has_played(theirs: Lineage) -> bool | None:
+    return theirs.has_played if isinstance(theirs, LineageWithMoves) else None
+
+
+def _outline(event: GenerationMet) -> tuple[object, ...]:
+    return event.generation, event.has_host, event.is_split, event.kicked

@@ -39,13 +39,15 @@ class Outage:
     problem: str = ""
     """Why no move can be confirmed, if the cause is a disk or anything else but lost contact, or else ""."""
     can_continue: bool = False
-    """Whether `Member.continue_alone` would end the pause."""
+    """Whether to offer `Member.continue_alone`. If a connected member should call it instead, see `advice`."""
     lost_entries: int = 0
     """How many committed entries that call is known to lose."""
     is_disk_failing: bool = False
     """Whether this computer's own writes fail or hang, even if the game still runs."""
     advice: str = ""
-    """A sentence that the application adds on what the player can try, or ""."""
+    """What the player can try, such as asking a player who has a newer copy to continue, or ""."""
+    ahead: tuple[str, ...] = ()
+    """The names of the connected members that may have moves which continuing here would lack."""
 
     def __str__(self) -> str:
         return f"{self._describe()} {self.advice}".rstrip()
@@ -115,10 +117,10 @@ class Interruption:
         sentences = []
         if self.split and not self.split[0].is_verified:
             sentences.append(describe_unverified(self.split[0].name))
-        elif self.split:
+        elif self.can_rejoin:
             sentences.append(f"The game has split: {', '.join(self.others)} continued separately.")
-        if self.split and not self.can_rejoin:
-            sentences.append("That game cannot be joined while it is paused.")
+        elif self.split:
+            sentences.append(describe_paused_copy(self.others))
         if self.is_paused:
             sentences.append(str(self.outage))
         return " ".join(sentences)
@@ -130,11 +132,11 @@ class Interruption:
         if self.seconds_left is not None:
             offers["wait"] = ""
         if self.is_quorum_lost and self.outage.can_continue:
-            offers["alone"] = _describe_loss(self.outage.lost_entries)
+            offers["alone"] = _describe_loss(self.outage)
         if self.split and not self.is_paused and not self.is_kept:
             offers["keep"] = ""
         if self.can_rejoin and not self.outage.is_disk_failing:
-            offers["rejoin"] = REJOIN_LOSS if self.split[0].is_verified else UNVERIFIED_LOSS
+            offers["rejoin"] = _describe_rejoin(self.split[0])
         return offers
 
     def prompt(self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:
@@ -191,7 +193,34 @@ def describe_unverified(name: str) -> str:
     )
 
 
-def _describe_loss(entries: int) -> str:
+def describe_paused_copy(names: Sequence[str]) -> str:
+    """Describe a split with a copy that has no host, whose players need not have done anything."""
+    return (
+        f"The game has split: {' and '.join(names)}'s copy has moves that yours lacks, and is paused. They can "
+        "give it up and join you, or continue it so that you can join them."
+    )
+
+
+def describe_kicks(kicked: Sequence[str]) -> str:
+    """Describe `GenerationMet.kicked`, or return "" if it is empty."""
+    sentences = []
+    if names := [each for each in kicked if each]:
+        noun = "kick" if len(names) == 1 else "kicks"
+        sentences.append(f"This undoes the {noun} of {' and '.join(names)}, who may then return.")
+    if "" in kicked:
+        sentences.append("Any kicks that you have missed since the split are undone too.")
+    return " ".join(sentences)
+
+
+def _describe_rejoin(other: GenerationMet) -> str:
+    loss = REJOIN_LOSS if other.is_verified else UNVERIFIED_LOSS
+    return f"{loss} {describe_kicks(other.kicked)}".rstrip()
+
+
+def _describe_loss(outage: Outage) -> str:
+    entries = outage.lost_entries
+    if outage.ahead:
+        return f"You lose any moves that only {', '.join(outage.ahead)} or the missing players have."
     if not entries:
         return "You lose any moves that only the missing players have."
     updates = "1 confirmed update" if entries == 1 else f"{entries} confirmed updates"

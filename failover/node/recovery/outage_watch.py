@@ -24,6 +24,7 @@ from failover.net.addresses import Address, AnyAddress
 from failover.net.interfaces import Networks
 from failover.net.peers import Peers
 from failover.node.membership.presence import POLL_INTERVAL_S, Presence
+from failover.node.recovery.continuation import Continuation
 from failover.node.recovery.countdown import Facts, Wait, decide
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.interruption import Outage, describe_disks
@@ -78,6 +79,7 @@ class OutageWatch:
         list_networks: ListNetworks,
         *,
         stalls: StallWatch | None = None,
+        continuation: Continuation | None = None,
         missing_voters: Callable[[], tuple[str, ...]] = tuple,
         name_of: Callable[[MemberId], str] = short,
     ) -> None:
@@ -88,6 +90,7 @@ class OutageWatch:
         self._generations = generations
         self._list_networks = list_networks
         self._stalls = stalls or StallWatch(context)
+        self._continuation = continuation
         self._missing_voters = missing_voters
         self._name_of = name_of
         self._is_started = False
@@ -128,6 +131,8 @@ class OutageWatch:
         can_continue = (can_begin or self._generations.can_fall_back) and not self._stalls.is_disk_failing
         outage = replace(outage, can_continue=can_continue, lost_entries=self._generations.loss().entries)
         decision = self._decide(lost_entries=outage.lost_entries, can_begin=can_begin)
+        if self._continuation is not None:
+            outage = self._continuation.describe(outage)
         if isinstance(decision, Wait):
             return replace(outage, why_no_countdown=decision.value)
         if decision is None:
@@ -207,6 +212,8 @@ class OutageWatch:
                 self._record_disturbance(Wait.FROZEN)
             polled_at = now
             self._stalls.poll(POLL_S)
+            if self._continuation is not None:
+                self._continuation.poll()
             self._record_contact()
             self._extend_offline_period()
             self._check_relay()

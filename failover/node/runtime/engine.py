@@ -36,7 +36,7 @@ from failover.node.runtime.disk_writer import Done, Job, Writer
 from failover.node.runtime.surroundings import Clock
 from failover.raft.core import Core
 from failover.raft.effects import Effects, Write
-from failover.raft.messages import AppendEntries, InstallSnapshot, Message
+from failover.raft.messages import AppendEntries, InstallSnapshot, Message, PreVoteResponse
 from failover.raft.status import CoreView
 
 _T = TypeVar("_T")
@@ -341,6 +341,8 @@ class Engine:
                 self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif type(message) is InstallSnapshot:
                 self.counters["message: snapshot announced without its bytes"] += 1
+            elif type(message) is PreVoteResponse and message.request_term > core.term + 1:  # see `log_probes`
+                self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif message.term > core.term + TERMS_AHEAD_MAX:
                 self.counters["message: term far ahead"] += 1
             else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import astuple, replace
+from functools import partial
 from typing import NoReturn
 
 import failover
@@ -125,7 +126,7 @@ class Connectivity:
                 self._outages.keep_waiting()
                 self._set_status(status.with_outage(self._outage()))
             case "alone":
-                await member.continue_alone(accept_loss=True)
+                await continue_together(member)
             case "keep":
                 self._set_status(replace(status, is_kept=True))
             case "rejoin":
@@ -155,7 +156,7 @@ class Connectivity:
         if self._outages is None:
             return Outage()
         outage = self._outages.outage
-        if self.status.is_quorum_lost and outage.missing and _is_plain_wait(outage):
+        if self.status.is_quorum_lost and outage.missing and _is_plain_wait(outage) and not outage.advice:
             if obstacle := self._search.answers.obstacle:
                 return replace(outage, problem=obstacle)
             if self._searched_s >= SEARCH_S:
@@ -177,7 +178,8 @@ class Connectivity:
     def _set_status(self, status: Interruption) -> None:
         if not _is_searching(status):
             self._searched_s = 0.0
-            status = replace(status, outage=replace(status.outage, advice=""))
+            if not (status.is_quorum_lost and _names_whom_to_ask(status.outage)):
+                status = replace(status, outage=replace(status.outage, advice=""))
         split_before = self._split_event()
         before = self.status
         self.status = status
@@ -211,6 +213,16 @@ class Connectivity:
         return Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
 
 
+async def continue_together(member: Member[RoomView]) -> None:
+    """End a pause without the missing players, from the newest copy among those who are present."""
+    await MemberInternals(member).continuation.choose(partial(member.continue_alone, accept_loss=True))
+
+
+async def continue_when_asked(member: Member[RoomView]) -> NoReturn:
+    """Act on the choice of a player whose copy is older than this one."""
+    await MemberInternals(member).continuation.serve(partial(member.continue_alone, accept_loss=True))
+
+
 def _is_plain_wait(outage: Outage) -> bool:
     return not outage.is_offline and outage.continues_in_s is None and not outage.problem
 
@@ -221,6 +233,13 @@ def _is_searching(status: Interruption) -> bool:
 
 def _may_be_ending(before: Outage, after: Outage) -> bool:
     """A pause that is just ending looks like another kind of wait for a moment, which is not worth a message."""
+    if _names_whom_to_ask(after) or (_names_whom_to_ask(before) and after.can_continue):
+        return False
     has_other_text = (before.why_no_countdown, before.advice) != (after.why_no_countdown, after.advice)
     has_changed = not _is_plain_wait(before) or has_other_text
     return has_changed and _is_plain_wait(after)
+
+
+def _names_whom_to_ask(outage: Outage) -> bool:
+    """Return whether the advice replaces the choice to continue, because a connected player has a newer copy."""
+    return bool(outage.ahead) and not outage.can_continue

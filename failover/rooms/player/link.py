@@ -25,6 +25,7 @@ from failover import (
     OutcomeUnknown,
     WrongVersion,
 )
+from failover.node.member_internals import MemberInternals
 from failover.rooms.events import MoveRejected, MovesDiscarded
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
@@ -246,6 +247,8 @@ class Link:
 
     def _publish(self) -> None:
         room = self._member.state.room
+        while kicked := self._member.state.kicked_guests:
+            MemberInternals(self._member).record_kick(*kicked.popleft())
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
         try:

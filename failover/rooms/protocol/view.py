@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
 
@@ -33,6 +34,8 @@ class RoomView:
     """The generation of the last command."""
     last_revisions: Mapping[bytes, int]
     """For each generation whose commands this member has applied, the last revision that this history includes."""
+    kicked_guests: deque[tuple[int, str]]
+    """The log index and the name of each kicked guest. The link takes the items out."""
 
     def includes(self, generation: bytes, revision: int) -> bool:
         """Return whether this history is known to have passed through a state that a generation had."""

@@ -17,6 +17,7 @@ from failover.node.member_internals import MemberInternals
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
+from failover.rooms.player.connectivity import continue_when_asked
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Call
 from failover.rooms.player.printer import print_unread
@@ -145,10 +146,12 @@ class Session:
         """Open the member, and wait until the room is connected, paused or closed."""
         link = self.link
         await self._nursery.start(self._run)
-        await link.notifier.wait_until(lambda: not self._way_back.is_undecided)
-        await link.notifier.wait_until(
-            lambda: link.publisher.latest or link.connectivity.paused or self.has_no_seat
-        )
+
+        def is_settled() -> bool:
+            has_outcome = link.publisher.latest or link.connectivity.paused or self.has_no_seat
+            return bool(has_outcome) and not self._way_back.is_undecided
+
+        await link.notifier.wait_until(is_settled)
 
     async def wait_for_invitations(self) -> None:
         """Wait briefly for the code and the guests' URL, because programs show them right after opening."""
@@ -250,6 +253,7 @@ class Session:
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
             nursery.start_soon(link.connectivity.keep_pause_current)
+            nursery.start_soon(continue_when_asked, member)
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 
 from failover import Member
-from failover.node.recovery.game_search import GameSearch, code_of, search_of
+from failover.node.recovery.game_search import POLL_S, GameSearch, code_of, search_of
 from failover.rooms import codes
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.view import RoomView
@@ -25,8 +25,15 @@ class WayBack:
         if self._ticket is not None and codes.is_ticket(self._code):
             self._code = code_of(self._ticket)
         was_refused = opened.slot.summary.was_refused
-        self.is_undecided = self._ticket is not None and (was_refused or self._search.is_new(self._ticket))
-        """Whether the player may have no seat in the ticket's game, which has yet to answer."""
+        self._awaits_answer = self._ticket is not None and (was_refused or self._search.is_new(self._ticket))
+        if self._code:
+            is_new_code = self._ticket is not None and not codes.is_ticket(options.code or "")
+            self._search.typed_game.begin(is_new=self._awaits_answer or is_new_code)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether the player may have no seat in the typed game, which has yet to answer."""
+        return self._awaits_answer or self._search.typed_game.is_removal_likely
 
     @property
     def is_turned_away(self) -> bool:
@@ -40,14 +47,24 @@ class WayBack:
 
     async def run(self, member: Member[RoomView]) -> None:
         """Search until canceled."""
-        search = self._search = search_of(member)
+        search = search_of(member)
+        if search is not self._search and self._search.typed_game.is_pending:
+            search.typed_game.begin(is_new=self._search.typed_game.is_new)
+        self._search = search
         async with trio.open_nursery() as nursery:
             nursery.start_soon(search.run)
+            nursery.start_soon(self._report_resolution, search)
             await self._follow_ticket(search)
             await search.keep_looking_up(self._code, lambda: self._slot.summary.code)
 
     async def _follow_ticket(self, search: GameSearch) -> None:
         if self._ticket is not None:
             await search.follow(self._ticket, is_typed=True)
-        self.is_undecided = False
+        self._awaits_answer = False
+        self._link.notifier.changed.notify()
+
+    async def _report_resolution(self, search: GameSearch) -> None:
+        typed = search.typed_game
+        while typed.is_resolving or typed.is_removal_likely:  # noqa: ASYNC110  # these also end by timing out
+            await trio.sleep(POLL_S)
         self._link.notifier.changed.notify()

@@ -7,14 +7,25 @@ from dataclasses import replace
 import pytest
 import trio
 
+from failover import Settings, Timing
 from failover.node.recovery.countdown import Wait
 from failover.node.recovery.generations import Generations
+from failover.node.recovery.interruption import REJOIN_LOSS
 from failover.rooms import InvalidMove, MovesDiscarded, Paused
 from failover.rooms.player.connectivity import STALE_CHOICE
+from tests.integration.rooms.support.phones import Parlor
 from tests.unit.rooms.support.games import Diary
 
 
 class Impatient(Diary):
+    continue_after_s = 5
+
+
+class Large(Impatient):
+    max_players = 4
+
+
+class ImpatientParlor(Parlor):
     continue_after_s = 5
 
 
@@ -146,3 +157,50 @@ async def test_a_full_disk_leaves_no_choice_until_its_computer_is_gone(party):
     assert "Play continues" in (await prompt_with(ada, "wait", "alone")).text
     await pending
     assert "disk of this computer" in (await prompt_with(ben)).text
+
+
+async def test_joining_the_other_copy_names_a_kicked_guest(party, wifi):
+    ada, ben = await wifi.screens(2, ImpatientParlor)
+    await wifi.guest(ada, "Mal", stays_awake=False)
+    party.air.blocked = {frozenset(each.transport.address for each in (ada, ben))}
+    await trio.sleep(10)
+    await wifi.guest(ben, "Eve", stays_awake=False)
+    ada.seen()
+    await ada.room.kick("Mal")
+    party.air.blocked = set()
+    prompt = await prompt_with(ada, "keep", "rejoin")
+    assert "undoes the kick of Mal" in prompt.find("rejoin").loss
+
+
+async def test_a_player_who_has_skipped_a_kick_is_warned_without_a_name(party):
+    short_log = Settings(timing=Timing(snapshot_entries=4, kept_entries=2))
+    ada, ben, cyn, mal = await party.lobby(Large, ("Ada", "Ben", "Cyn", "Mal"), settings=short_log)
+    await ada.room.start()
+    await trio.sleep(1)
+    await cyn.close()
+    await mal.close()
+    await split(party, ada, ben)
+    await ada.room.kick("Mal")
+    for number in range(20):
+        await ada.room.send(Diary.write, str(number))
+    cyn = await party.open(Large, "Cyn", ada.room.ticket, at=cyn.transport.address)
+    prompt = await prompt_with(cyn, "keep", "rejoin")
+    assert prompt.find("rejoin").loss.endswith("Any kicks that you have missed since the split are undone too.")
+
+
+async def test_joining_the_other_copy_names_the_kicks_that_it_undoes(party):
+    ada, ben, _, mal = await party.match(Large, ("Ada", "Ben", "Old", "Mal"))
+    await ada.room.kick("Old")
+    await mal.close()
+    ours, theirs = await split(party, ada, ben)
+    assert ours.find("rejoin").loss == theirs.find("rejoin").loss == REJOIN_LOSS
+
+    await ada.room.kick("Mal")
+    loss = f"{REJOIN_LOSS} This undoes the kick of Mal, who may then return."
+    await ada.until(lambda room: room.prompt.find("rejoin").loss == loss)
+    await check_is_stale(ours.find("rejoin"))
+    assert ben.room.prompt.find("rejoin").loss == REJOIN_LOSS
+
+    await ada.close()
+    ada = await party.open(Large, "Ada", ada.room.code, at=ada.transport.address)
+    assert (await prompt_with(ada, "keep", "rejoin")).find("rejoin").loss == loss

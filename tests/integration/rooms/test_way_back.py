@@ -665,3 +665,102 @@ async def test_a_ticket_whose_players_have_left_is_renewed_on_its_own_relay(part
     await party.open(Evening, "Ben", ticket)
     await ada.close()
     assert (await party.open(Evening, "Cyn", ticket, relay="11.0.0.2")).room.seat == 1
+
+
+# --- the player's choice of company ---
+
+
+async def kick_a_player_who_plays_on(party):
+    """Return Ada, who has kicked Mal, and Mal, who runs a copy in which the absent Ben still has a seat."""
+    ada, ben, mal = await party.match(Evening, ("Ada", "Ben", "Mal"))
+    await ben.close()
+    await trio.sleep(3)
+    await go_offline(mal, ada)
+    await play_offline(mal)
+    await ada.room.kick("Mal")
+    party.air.blocked = {frozenset((ada.transport.address, mal.transport.address))}
+    mal.turn_wifi_on()
+    return ada, ben, mal
+
+
+@pytest.mark.parametrize("way", ["code", *long("ticket")])
+async def test_a_new_code_leads_to_its_game_even_if_another_copy_answers_first(party, way):
+    ada, ben, _ = await kick_a_player_who_plays_on(party)
+    slow_path = frozenset((ada.transport.address, ben.transport.address))
+    party.air.blocked.add(slow_path)
+    ben = await party.open(Evening, "Ben", getattr(ada.room, way), at=ben.transport.address)
+    await trio.sleep(2)
+    party.air.blocked.remove(slow_path)
+    await ben.until(lambda room: moves(ben))
+    await trio.sleep(20)
+    assert (moves(ben), ben.room.seat, ada.seen(Split)) == (["alone"], 1, [])
+
+
+async def test_a_new_code_whose_game_is_gone_does_not_keep_a_player_out_of_the_other_copy(party):
+    ada, ben, _ = await kick_a_player_who_plays_on(party)
+    ticket = ada.room.ticket
+    await ada.crash()
+    ben = await party.open(Evening, "Ben", ticket, at=ben.transport.address)
+    await ben.until(lambda room: moves(ben) == ["offline"])
+
+
+@pytest.mark.parametrize("way", ["code", "saved"])
+async def test_voters_that_cannot_elect_a_host_do_not_keep_a_player_from_the_live_game(party, way):
+    ada, ben, cyn = await party.match(Evening)
+    await trio.sleep(3)
+    await ben.crash()
+    cyn.turn_wifi_off()
+    await ada.until(lambda room: room.is_paused)
+    await ada.room.continue_alone()
+    await ada.room.send(Diary.write, "alone")
+    await ada.room.kick("Cyn")
+    cyn.disk.fill()
+    cyn.turn_wifi_on()
+    party.air.cut.discard(ben.transport.address)
+    target = ada.room.code if way == "code" else saved("Ben")[0]
+    try:
+        with trio.fail_after(60):
+            ben = await party.open(Evening, "Ben", target, at=ben.transport.address)
+        await ben.until(lambda room: moves(ben) == ["alone"])
+    finally:
+        cyn.disk.repair()
+
+
+async def test_a_kick_in_a_third_copy_does_not_cost_the_seat_in_the_typed_one(party):
+    ada, ben, cyn = await party.match(Evening)
+    cyn.turn_wifi_off()
+    await cyn.until(lambda room: room.is_paused)
+    await play_offline(cyn)
+    await ada.room.kick("Cyn")
+    await cyn.room.kick("Ada")
+    await trio.sleep(3)
+    await go_offline(ben, ada)
+    await ben.room.continue_alone()
+    await ben.close()
+    await ada.room.kick("Ben")
+    ben.turn_wifi_on()
+    cyn.turn_wifi_on()
+    ben = await party.open(Evening, "Ben", cyn.room.ticket, at=ben.transport.address)
+    await ben.until(lambda room: room.is_split or moves(ben) == ["offline"])
+    assert ben.room.is_split, notices(ben)
+    await ben.room.rejoin()
+    await ben.until(lambda room: moves(ben) == ["offline"])
+    assert ben.room.seat == 1
+
+
+@pytest.mark.parametrize("way", ["code", *long("ticket")])
+async def test_a_kick_after_a_fork_does_not_cost_the_seat_in_the_typed_fork(party, way):
+    ada, ben, cyn = await party.match(Evening)
+    await go_offline(cyn, ada)
+    await cyn.until(lambda room: room.is_paused)
+    await play_offline(cyn)
+    await ben.close()
+    await ada.room.kick("Ben")
+    cyn.turn_wifi_on()
+    await trio.sleep(10)
+    ben = await party.open(Evening, "Ben", getattr(cyn.room, way), at=ben.transport.address)
+    await ben.until(lambda room: room.is_split or moves(ben) == ["offline"])
+    assert ben.room.is_split, notices(ben)
+    await ben.room.rejoin()
+    await ben.until(lambda room: moves(ben) == ["offline"])
+    assert ben.room.seat == 1

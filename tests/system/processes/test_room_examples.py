@@ -6,6 +6,7 @@ import itertools
 import re
 import subprocess
 import sys
+from functools import partial
 from pathlib import Path
 
 import psutil
@@ -335,11 +336,40 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
 
 
-@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", *long("a41e69a5"), "e036e98b"])
-def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
+def released_guessing_game(release: str) -> str:
     readme = subprocess.check_output(["git", "show", f"{release}:README.md"], cwd=ROOT, encoding="utf-8")
     samples = re.findall(r"```python\n(.*?)```", readme, re.DOTALL)
-    game = terminals(next(each for each in samples if "secret" in each))
+    return next(each for each in samples if "secret" in each)
+
+
+@pytest.mark.parametrize("release", ["e036e98b"])
+@pytest.mark.parametrize("is_newest_released", [False, True])
+def test_two_who_resume_without_the_last_player_continue_together(
+    terminals, start_old, release, is_newest_released
+):
+    game = terminals(released_guessing_game(release))
+    code = game.gather("Ada", "Ben")
+    start_cyn = partial(start_old, game) if is_newest_released else game.start
+    start_cyn("Cyn", code)
+    game.expect(2, "Room code")
+    for number in (1, 2, 0):
+        find_secret(game, number)
+        assert game.running[number].finish() == 0
+
+    game.start("Ben", code)
+    start_cyn("Cyn", code)
+    for number in (3, 4):
+        game.expect(number, "Type 'alone'")
+    if is_newest_released:
+        game.expect(3, "Ask Cyn to continue")
+    game.type(4 if is_newest_released else 3, "alone")
+    assert find_secret(game, 3).endswith(": Ben, Cyn, Ben")
+    assert find_secret(game, 4).endswith(": Ben, Cyn, Ben, Cyn")
+
+
+@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", *long("a41e69a5"), "e036e98b"])
+def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
+    game = terminals(released_guessing_game(release))
     start_old(game, "Ada")
     code = game.expect(0, r"Room code: (\S+)")[1]
     assert find_secret(game, 0).endswith(": Ada")
