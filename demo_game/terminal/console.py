@@ -22,7 +22,7 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
-from demo_game.client.split import split_text
+from demo_game.client.split import split_text, undone_removals
 from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
@@ -193,6 +193,9 @@ class Terminal:
 
     def _continue_alone(self, client: Client, *, accept_loss: bool) -> None:
         """Continue without a quorum. If moves are known to be missing, ask the player to confirm first."""
+        if (advice := client.host_changes.interruption.outage.advice) and not accept_loss:
+            self.notify(f"{advice} To split the game instead, type  alone anyway")
+            return
         try:
             lost = 0 if accept_loss else client.loss().result().entries
         except failover.FailoverError as error:
@@ -237,6 +240,8 @@ def _status_lines(client: Client) -> list[str]:
         lines += _pause_lines(client, lost)
     if status.split:
         lines += [split_text(status), HOW_TO_REJOIN if status.can_rejoin else f"  {OTHER_IS_PAUSED}"]
+    if removals := undone_removals(status):
+        lines.append(f"  {removals}")
     return lines
 
 
@@ -254,4 +259,6 @@ def _pause_lines(client: Client, lost: failover.QuorumLost) -> list[str]:
         lines.append(f"  Play continues within {client.config.continue_after_s:g} s, unless you type  wait")
     elif "alone" in status.offers:
         lines.append("  Keep waiting, or type  alone  to continue from this computer's copy of the game.")
+    elif status.outage.advice:
+        lines.append(f"  {status.outage.advice}")
     return lines

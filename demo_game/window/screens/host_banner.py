@@ -87,6 +87,8 @@ def _pause_banner(changes: HostChanges) -> Banner:
         needed = players_needed(lost)
         awaited = "1 player" if needed == 1 else f"{needed} players"
         names = ()
+    if outage.advice:
+        return Banner("alone", f"Waiting for {awaited} to reconnect", names, (), outage.advice)
     if "wait" in status.offers:
         message = f"Waiting for {awaited}. Continuing in {status.seconds_left} s"
         return Banner("alone", message, names, (("wait", "Keep waiting (W)"), *alone))

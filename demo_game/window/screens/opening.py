@@ -77,6 +77,7 @@ class OpeningScreen(Screen):
         y = page.paragraph(self._reason(page), Box(box.x, box.y, box.width, 54), 16.0)
         page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")
         if "alone" not in self._status.offers:
+            page.paragraph(self._status.outage.advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
             return
         advice = f"{WHY_WAIT} Keep this window open to wait, or continue from this computer's copy of the game."
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)

@@ -9,6 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
+from demo_game.client.split import undone_removals
 from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED, list_names
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
@@ -215,11 +216,15 @@ class ContinueAloneCard(Card):
                 f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
                 "lost."
             )
-        page.paragraph(text, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
+        client = self.context.client
+        advice = client.host_changes.interruption.outage.advice if client is not None else ""
+        page.paragraph(advice or text, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
         middle = box.bottom - 52
         wait, alone = ("quiet", "main") if lost == 0 else ("main", "quiet")
         page.button("keep waiting", Box(box.x, middle, 250, 54), "Keep waiting", kind=wait)
-        page.button("continue", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone)
+        page.button(
+            "continue", Box(box.right - 250, middle, 250, 54), "Continue alone", kind=alone, enabled=not advice
+        )
 
     def _lost(self) -> int | None:
         """Return how many committed log entries would be lost if this member continued alone.
@@ -266,6 +271,8 @@ class SplitCard(Card):
                 "If you join them, the moves made here since the split are discarded and saved in a file. "
                 "If you keep playing, you can still join them later."
             )
+            if removals := undone_removals(client.host_changes.interruption):
+                text = f"{page.truncated(removals, 16.0, 520)} The moves made here since the split are discarded."
             if client.host_changes.interruption.outage.is_disk_failing:
                 text = "You cannot join them while this computer's disk is full or failing."
             elif not can_rejoin:

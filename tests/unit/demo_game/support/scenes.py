@@ -365,6 +365,9 @@ def shots() -> Iterator[Shot]:
         "offline": Outage(is_offline=True, can_continue=True),
         "no-countdown": Outage(why_no_countdown=Wait.NO_RELAY.value, can_continue=True),
         "disk": Outage(problem=describe_disks(["Björn"])),
+        "newer-copy": Outage(
+            advice="Dora has a newer copy of the game. Ask Dora to continue, and you will follow."
+        ),
     }
     for name, outage in outages.items():
         pair = played(table_of(2, 20))
@@ -380,6 +383,9 @@ def shots() -> Iterator[Shot]:
     split.host_changes.on_event(met(1, "Björn"), Table(), 0.0)
     yield "banner-split", at(Board, split)
     yield "join-after-split", at(Board, split, SplitCard)
+    removal = played(mine)
+    removal.host_changes.on_event(replace(met(1, "Björn"), kicked=("Dora",)), Table(), 0.0)
+    yield "join-after-removal", at(Board, removal, SplitCard)
     paused = played(mine)
     paused.host_changes.on_event(failover.QuorumLost(1, 3, ("Dora",)), Table(), 0.0)
     paused.host_changes.on_event(met(1, "Björn"), Table(), 0.0)
