@@ -2,10 +2,12 @@
 
 import pytest
 
+from failover.node.recovery.continuation import Continuation
 from failover.rooms.guests.gateway import Gateway
 from failover.rooms.machine import RoomMachine
 from failover.rooms.player import kicking
 from failover.testing import Violation
+from tests.simulation.support.evenings import together
 from tests.simulation.support.evenings.people import Guest
 from tests.simulation.support.evenings.trial import EveningTrial
 
@@ -33,6 +35,32 @@ def test_a_move_that_is_given_up_unasked_is_found(monkeypatch, trial):
         trial.settle(3)
     with pytest.raises(Violation, match="confirmed moves were lost"):
         trial.promises.check_moves(trial.reunite())
+
+
+def test_a_split_among_players_who_resume_together_is_found(monkeypatch):
+    async def fork_here(continuation, fork):
+        await fork()
+
+    monkeypatch.setattr(Continuation, "choose", fork_here)
+    trial = EveningTrial(0, members=3, trace=print)
+    with trial.evening.running():
+        ada, ben, cyn = trial.friends
+        ada.open(None, "creates the room")
+        trial.settle(1)
+        for friend in (ben, cyn):
+            trial.join(friend)
+        ada.call(ada.room.start)
+        trial.settle(1.5)
+        for friend in (ben, cyn, ada):
+            trial.move(friend)
+            trial.settle(0.5)
+            trial.close(friend)
+            trial.await_exit(friend)
+        for friend in (ben, cyn):
+            trial.resume(friend)
+        trial.settle(4)
+        with pytest.raises(Violation, match="players who shared one history have split"):
+            together.continue_and_check(trial.promises, [ben, cyn], [ben], trial.rng)
 
 
 def test_a_kick_that_does_not_keep_the_player_out_is_found(monkeypatch, trial):

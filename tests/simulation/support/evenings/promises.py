@@ -3,6 +3,7 @@
 - A countdown ends in play, or I learn why not.
 - If moves cannot be confirmed for several seconds, every player and phone is told why.
 - No move is repeated, and a move that I have seen stays in my game unless I give it up.
+- If I have kicked a player, they return only through a new invitation, or a choice of mine that warns of it.
 - If I am kicked, I am told, I keep my saved game or an archive, and only a new invitation gets me back in.
 """
 
@@ -46,6 +47,10 @@ class Memory:
     """The reply to the friend's latest move, `note`."""
 
     @property
+    def saved_notes(self):
+        return self.notes - self.unsaved
+
+    @property
     def is_waiting(self):
         return self.reply is not None and not self.reply.done()
 
@@ -60,7 +65,7 @@ class Kick:
     """An owner who has since become a new player has left the copy in which the kick happened."""
     is_invited_again: bool = False
     is_given_up: bool = False
-    """Whether the owner has since given up the copy in which the kick happened."""
+    """Whether the owner has since given up the copy in which the kick happened, knowing that this undoes it."""
 
     @property
     def is_binding(self):
@@ -84,20 +89,21 @@ class Promises:
     def fail(self, problem):
         raise Violation(self.evening.with_screens(problem))
 
-    def give_up(self, friend):
-        """Record a friend's consent to lose the copy that is open."""
+    def give_up(self, friend, stated_loss=None):
+        """Record a friend's consent to lose the copy that is open. A stated loss covers only the kicks in it."""
         self.memories[friend].given_up = friend.process.machine
-        self._forget(friend)
+        self._forget(friend, stated_loss)
 
     def go_alone(self, friend):
         """Record consent to lose what only the missing players have. Moves that are shown again count again."""
         memory = self.memories[friend]
         memory.notes -= memory.unsaved
 
-    def _forget(self, friend):
+    def _forget(self, friend, stated_loss=None):
         self.memories[friend].notes.clear()
         for kick in self.kicks:
-            kick.is_given_up |= kick.owner is friend
+            is_stated = stated_loss is None or kick.target.name in stated_loss or "Any kicks" in stated_loss
+            kick.is_given_up |= kick.owner is friend and (is_stated or not kick.reply.done())
 
     def was_kicked(self, friend):
         return any(kick.target is friend for kick in self.kicks)

@@ -10,7 +10,7 @@ import failover
 from failover.rooms import Game, action, move
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trial import TrialResult
-from tests.simulation.support.evenings import way_in
+from tests.simulation.support.evenings import together, way_in
 from tests.simulation.support.evenings.evening import Evening
 from tests.simulation.support.evenings.people import NAMES, Guest
 from tests.simulation.support.evenings.promises import Kick, Promises
@@ -33,6 +33,7 @@ WEIGHTS = {
     "free disk": 3,
     "continue alone": 3,
     "choose the other game": 3,
+    "meet again": 2,
 }
 """Each kind of step is a method of `EveningTrial`."""
 HURRY_PROBABILITY = 0.25
@@ -187,7 +188,12 @@ class EveningTrial:
                 return friend.disk.is_full
             case "continue alone":
                 return room is not None and room.is_paused
+            case "meet again":
+                return friend.is_playing and room.phase == "playing" and not self.is_split()
         return way_in.latest_split(friend) is not None
+
+    def is_split(self):
+        return any(each.room is not None and each.room.is_split for each in self.friends)
 
     def inviters(self):
         return [each for each in self.friends if each.is_playing and each.is_healthy and each.room.ticket]
@@ -298,8 +304,54 @@ class EveningTrial:
         friend.disk.is_full = False
 
     def continue_alone(self, friend):
-        self.promises.go_alone(friend)
-        friend.call(friend.room.continue_alone)
+        together.choose(self.promises, friend, self.rng)
+
+    def meet_again(self, friend):
+        """The players of one game quit one by one, while the rest play on. Some of them then resume the game."""
+        newcomers = [each for each in self.friends if not each.lives]
+        for each in newcomers[:2]:
+            self.join(each, friend)
+        if friend not in self.live_inviters():
+            return
+        company = [each for each in self.friends if each.is_with(friend) and each.room.seat is not None]
+        for each in self.friends:  # any other copy would give the players something else to choose
+            if each not in company and each.process is not None:
+                each.crash(silently=False)
+        self.rng.shuffle(company)
+        for each in company:
+            self.play_and_quit(each, company)
+        if self.rng.random() < 0.7:  # the game needs no choice if the player who quit last returns
+            company = company[:-1]
+        company = [each for each in company if each.saved_rooms()]
+        company = self.rng.sample(company, min(len(company), self.rng.choice((1, 2, 2, 2, 3, 4))))
+        for each in company:
+            self.resume(each)
+            self.evening.wait(self.rng.choice((0.002, 0.5, 3.0)))
+        self.await_openings()
+        self.settle(self.rng.choice((2.0, SILENCE_S)))
+        if company and all(each.room is not None for each in company):
+            self.continue_together(company)
+
+    def continue_together(self, company):
+        choosers = self.rng.sample(company, min(len(company), self.rng.choice((1, 1, 2))))
+        together.continue_and_check(self.promises, company, choosers, self.rng)
+
+    def play_and_quit(self, friend, company):
+        """Make a move, after continuing alone if the others have left too abruptly, and then close or crash."""
+        present = [each for each in company if each.room is not None]
+        if friend not in present:
+            return
+        if friend.room.is_paused:
+            self.continue_together(present)
+        self.move(friend)
+        self.settle(0.5)
+        if self.rng.random() < 0.7:
+            self.close(friend)
+            self.await_exit(friend)
+        else:
+            self.promises.doubts.clear()
+            self.crash(friend)
+            self.settle(SILENCE_S)
 
     def choose_the_other_game(self, friend):
         way_in.rejoin(self.promises, friend)

@@ -20,7 +20,8 @@ def latest_split(friend):
 
 def rejoin(promises, friend):
     promises.evening.world.happened["rejoin"] += 1
-    promises.give_up(friend)
+    choice = friend.room.prompt.find("rejoin")
+    promises.give_up(friend, choice and choice.loss)
     promises.memories[friend].reply = None
     friend.call(friend.room.rejoin)
 
