@@ -251,7 +251,7 @@ class Hosting:
 
     @property
     def name(self) -> str:
-        """This player's name, which a saved game or `failover try` may have supplied."""
+        """This player's name as in `computers`. A saved game or `failover try` may have supplied it."""
         return self._link.name
 
     @property

@@ -47,6 +47,7 @@ def share_hosting(
         game_id: A name that is unique to your game, such as "org.example.arena".
         name: The player's name. With the same name and code, a player returns with the same `player_id`.
         code: Another player's `code` or `ticket`, an item of `saved_games`, or None to create a game.
+            An empty string raises `BadTicket`, so pass `typed or None` if that should create one.
         state_types: The modules and classes of which the world consists; see `Game.state_types`.
         version: Increase this when the world or your protocol changes. Only equal versions can play together.
         migrate: Receives a world that an earlier version has saved, and that version. It returns the new world.

@@ -196,7 +196,9 @@ def invite_fingerprint(invite_id: bytes) -> str:
 
 
 def _not_a_ticket(letters: str) -> str:
-    if PREFIX.startswith(letters) and letters:
+    if not letters:
+        return "the code is empty; enter the code or ticket of the game that you want to join"
+    if PREFIX.startswith(letters):
         return "this ticket is cut off; copy the whole ticket again"
     if letters.startswith("failover") and letters[8:].partition("-")[0].isdigit():
         return _OTHER_VERSION

@@ -22,7 +22,7 @@ imports only those above it:
     events.py       the events that a player receives
     threads/        keeps the program from blocking or starving a room's own thread
     reply.py        a future for plain code, trio and asyncio
-    codes.py        compares typed codes, tickets and names
+    codes.py        cleans and compares typed codes, tickets and names
     protocol/       what members exchange and store: commands, answers, the room's state and its changes
     rules/          inspects and calls the author's game, and fits a saved room to edited rules
     stream/         carries streamed ticks to each player, at the rate that the link allows

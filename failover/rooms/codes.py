@@ -1,4 +1,4 @@
-"""Compares the codes, tickets and names that players type with those of saved rooms."""
+"""Cleans the codes, tickets and names that players type, and compares them with known ones."""
 
 from __future__ import annotations
 
@@ -14,12 +14,25 @@ _DASHES = str.maketrans("\u30fc\u2212", "--")
 TICKET_PREFIX = "FAILOVER1"
 _CLUSTER_LETTERS = slice(len(TICKET_PREFIX) + 5, len(TICKET_PREFIX) + 30)
 """The letters of a ticket that encode nothing but its cluster's id, which is not a secret."""
+_LABEL = re.compile(r"[^:]*:|(?:room |game )?(?:code|room|ticket)\s(?=.*-)", re.IGNORECASE)
+"""Games show a label before the code, and players copy it too. A code with dashes never begins like this."""
+_STRAY_MARKS = re.compile(r"[\u00ad\u061c\u200b\u200e\u200f\u202a-\u202e\u2060\u2066-\u2069\ufeff]")
+"""Keyboards and the clipboard add these invisible characters. Emoji and some scripts need joiners, which stay."""
 
 
 def cleaned(typed: str) -> str:
-    """Return a code or ticket without full-width letters, and without the punctuation around it."""
-    found = re.search(r"[^\W_](.*[^\W_])?", unicodedata.normalize("NFKC", typed).translate(_DASHES), re.DOTALL)
-    return found[0] if found else typed
+    """Return a code or ticket without full-width letters, a label such as "Code:", or punctuation around it."""
+    text = _trimmed(unicodedata.normalize("NFKC", typed).translate(_DASHES))
+    if label := _LABEL.match(text):
+        rest = _trimmed(text[label.end() :])
+        if sum(map(str.isalnum, rest)) >= CODE_LETTERS:
+            return rest
+    return text or typed
+
+
+def _trimmed(text: str) -> str:
+    found = re.search(r"[^\W_](.*[^\W_])?", text, re.DOTALL)
+    return found[0] if found else ""
 
 
 def key_of(code: str) -> str:
@@ -41,10 +54,22 @@ def looks_like_code(name: str) -> bool:
     return has_shape and (name.isupper() or any(map(str.isdigit, name)))
 
 
+def cleaned_name(typed: str) -> str:
+    """Return a name as one line with single spaces between its words, and without stray invisible characters."""
+    return " ".join(_STRAY_MARKS.sub("", typed).split())
+
+
 def is_same_name(one: str, other: str) -> bool:
-    """Return whether two names differ only in case, surrounding spaces and Unicode normalization."""
+    """Return whether two cleaned names would differ only in case and Unicode normalization."""
     return _folded(one) == _folded(other)
 
 
+def name_distance(typed: str, known: str) -> int:
+    """Rank the names for which `is_same_name` holds: 0 if they are equal, 1 if equal once cleaned, or else 2."""
+    if typed == known:
+        return 0
+    return 1 if cleaned_name(str(typed)) == cleaned_name(str(known)) else 2
+
+
 def _folded(name: str) -> str:
-    return unicodedata.normalize("NFKC", unicodedata.normalize("NFKC", str(name)).casefold()).strip()
+    return cleaned_name(unicodedata.normalize("NFKC", unicodedata.normalize("NFKC", str(name)).casefold()))

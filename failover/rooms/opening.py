@@ -23,7 +23,7 @@ from failover.rooms.room import Room, View
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
-from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.options import RoomOptions, check_option_names
 from failover.rooms.session.session import Session, open_session
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
@@ -68,7 +68,7 @@ def create_room(
 
     Args:
         game: Your `Game` subclass.
-        name: The player's name, 1 to 64 bytes of UTF-8.
+        name: The player's name, 1 to 64 bytes of UTF-8. Extra spaces and line breaks are removed.
         listed: Whether the room appears in `list_rooms`, in which case anyone on the local network can join.
         plays: Pass False to enter as a spectator, who gets no seat until `Room.take_seat`. This needs
             `Game.max_spectators`, or else `Game.guests`, in which case the computer is a shared screen. It has no
@@ -99,9 +99,10 @@ def join_room(
 ) -> Room[View, Lobby, Live]:
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
 
-    If a player of this name was in the room on this computer and has not left, they get their seat back. Every
-    code and ticket that the room has had while it was open on this computer works for that, and so do its
-    current ones. If the saved room has moves that the running game lacks, it opens and emits `Split`.
+    If a player of this name was in the room on this computer and has not left, they get their seat back, and
+    the name as it was saved: case and spacing need not match. Every code and ticket that the room has had while it
+    was open on this computer works for that, and so do its current ones. If the saved room has moves that the
+    running game lacks, it opens and emits `Split`.
 
     Args:
         code: The room's `code` or `ticket`, or the `code` of an item from `list_rooms`.
@@ -199,6 +200,7 @@ def room_options(
     """Check and collect the arguments of the functions that open a room."""
     if not isinstance(target, str | SavedRoom | None):
         raise UsageError(f"code must be a room's code or ticket, a saved room, or None, got {target!r}")
+    check_option_names(network)
     if isinstance(target, SavedRoom):
         name = target.name
     if target is None and looks_like_code(str(name)):

@@ -13,6 +13,7 @@ from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
 from failover import Choice, Prompt, UsageError
+from failover.rooms.codes import cleaned_name
 from failover.rooms.events import Paused, RoomClosed, RoomEvent, SeatRequested
 from failover.rooms.game import (
     NO_SEAT,
@@ -430,11 +431,12 @@ class Room(Generic[View, Lobby, Live]):
 
     def add_bot(self, name: str = "Bot") -> Reply[None]:
         """Give a free seat to a bot; see `Game.run_on_host`. Only the owner can do this, between matches."""
-        if not (isinstance(name, str) and 1 <= len(name) <= 64 and normalize("NFKC", name).isprintable()):
+        cleaned = cleaned_name(name) if isinstance(name, str) else ""
+        if not (1 <= len(cleaned) <= 64 and normalize("NFKC", cleaned).isprintable()):
             return self._rejected(
                 "add_bot", f"A bot's name must be 1 to 64 printable characters, got {name!r:.80}."
             )
-        return self._send("add_bot", commands.AddBot(name))
+        return self._send("add_bot", commands.AddBot(cleaned))
 
     def kick(self, seat: int | str | Player) -> Reply[None]:
         """Remove another player, a spectator, a bot or the witness for good. Only the owner can do this.
@@ -444,16 +446,19 @@ class Room(Generic[View, Lobby, Live]):
         Args:
             seat: An item of `players`, `lineup` or `absent`, a name, or a seat. The numbers after the last seat
                 refer to `spectators`, in order. "witness" or its name refers to the witness, unless a person has
-                that name.
+                that name. The case and spacing of a name matter only if several people have similar ones.
         """
         if not self.is_owner:
             return self._rejected("kick", "Only the room's owner can do that.")
         player = kicking.find_player(self._frame.room, seat, self._link.id)
+        witness = kicking.find_witness(self._link.member, seat)
+        if witness is not None and player is not None and player.name != seat:
+            player = None  # an exact name wins
         if player is not None and player.is_bot:
             return self._send("kick", commands.RemoveBot(player.id))
         if player is not None and player.is_guest:
             return self._send("kick", commands.Ban(player.id))
-        target = player or kicking.find_witness(self._link.member, seat)
+        target = player or witness
         if target is None:
             which = f"in seat {seat}" if isinstance(seat, int) else f"named {getattr(seat, 'name', seat)!r}"
             return self._rejected("kick", f"There is no other player {which}.")

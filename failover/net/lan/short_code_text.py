@@ -15,6 +15,7 @@ reveals nothing about the code.
 
 from __future__ import annotations
 
+import re
 from hashlib import blake2s
 
 from failover.errors import BadTicket
@@ -68,6 +69,8 @@ def split(typed: str) -> tuple[bytes | None, str]:
 
     Raises BadTicket if the input is neither.
     """
+    if re.fullmatch(r"\d+(\.\d+){3}(:\d+)?", typed.strip()):
+        raise BadTicket("this is an IP address; enter the game's code instead, such as K7QF-3MDA")
     letters = _letters(typed)
     if len(letters) != SLOT_LETTERS + LETTERS:
         return None, parse(typed)

@@ -9,12 +9,11 @@ from typing import Any, TypeVar
 
 from failover.encoding.displayed_text import displayed_name, displayed_title
 from failover.http.messages import HttpError
+from failover.rooms.codes import cleaned_name
 from failover.rooms.guests.json_values import SAFE_INTEGER
 
 NAME_MAX = 64
 """The size limit for a name, in bytes of UTF-8. Members have the same limit."""
-_DIRECTION_MARKS = re.compile(r"[\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]")
-"""Keyboards and the clipboard add these to right-to-left text, without the player's knowledge."""
 _REGIONAL_FLAG = re.compile(r"(\U0001f3f4[\U000e0061-\U000e007a]{5}\U000e007f)")
 """A flag such as Scotland's consists of tag characters, which `displayed_name` would replace."""
 _T = TypeVar("_T")
@@ -53,8 +52,7 @@ def token_hash(body: dict[str, Any]) -> bytes:
 def player_name(body: dict[str, Any]) -> str:
     """Return `name` as one line that is safe to display."""
     text = typed(body, "name", str)[:1024].encode(errors="replace").decode()
-    text = unicodedata.normalize("NFC", _DIRECTION_MARKS.sub("", text))
-    parts = _REGIONAL_FLAG.split(" ".join(text.split()))
+    parts = _REGIONAL_FLAG.split(unicodedata.normalize("NFC", cleaned_name(text)))
     parts[::2] = map(displayed_name, parts[::2])
     name = "".join(parts)
     if not displayed_title(name):

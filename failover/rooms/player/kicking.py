@@ -5,6 +5,7 @@ from __future__ import annotations
 import trio
 
 from failover import Member, MemberId, MemberPresence, Refused
+from failover.rooms.codes import is_same_name, name_distance
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.link import Link
 from failover.rooms.player.requests import send_command
@@ -23,7 +24,7 @@ def find_player(room: RoomState, target: int | str | Player, me: bytes) -> Playe
     if isinstance(target, Player):
         candidates = [target]
     elif isinstance(target, str):
-        candidates = [each for each in (*room.players, *room.spectators) if each.name == target]
+        candidates = _named([*room.players, *room.spectators], target)
     else:
         numbered = [*room.players, *(each for each in room.spectators if each.is_connected)]
         candidates = [each for number, each in enumerate(numbered) if number == target]
@@ -31,6 +32,13 @@ def find_player(room: RoomState, target: int | str | Player, me: bytes) -> Playe
         if player.id != me and room.find(player.id) is not None:
             return player
     return None
+
+
+def _named(people: list[Player], typed: str) -> list[Player]:
+    """Return the people with the closest spelling, or none if several spellings are equally close."""
+    distances = {each.name: name_distance(typed, each.name) for each in people if is_same_name(typed, each.name)}
+    closest = [name for name, distance in distances.items() if distance == min(distances.values())]
+    return [each for each in people if [each.name] == closest]
 
 
 def find_witness(member: Member[RoomView] | None, target: int | str | Player) -> MemberPresence | None:

@@ -95,6 +95,7 @@ class Link:
         """Lets a game's own server get ready for `Room.hand_over`, or refuse it by raising `InvalidMove`."""
 
         self.name = name
+        """The player's name as the others see it. `Arrival` sets this before it opens the first member."""
         self._plays = plays
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None

@@ -15,6 +15,7 @@ import trio
 
 import failover
 from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
+from failover.encoding.displayed_text import displayed_name
 from failover.node.recovery.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
@@ -77,11 +78,7 @@ class Arrival:
         return await self._open_saved(path, summary, None)
 
     async def _join(self, code: str) -> Opened:
-        own_rooms = {
-            path: summary
-            for _, path, summary in saved.all_rooms(self._game, self._options.runtime.rooms_folder)
-            if codes.is_same_name(summary.name, self._options.name) and path not in self._seatless
-        }
+        own_rooms = self._own_rooms()
         if codes.is_ticket(code):
             return await self._join_with_ticket(code, own_rooms)
         for path, summary in own_rooms.items():  # a paused room does not answer to its code, so check these first
@@ -92,6 +89,24 @@ class Arrival:
                 return await self._open_saved(path, summary, None)
         ticket = await self._look_up(code, own_rooms)
         return await self._join_with_ticket(ticket, own_rooms)
+
+    def _own_rooms(self) -> dict[Path, Summary]:
+        """Return the rooms that were saved under this name, with the closest spellings and the newest first.
+
+        Two people on one computer may have seats in the same game under similar names. Only the closer one is
+        returned, because the other may know a code that it lacks.
+        """
+        name = self._options.name
+        found = [
+            (codes.name_distance(name, summary.name), path, summary)
+            for _, path, summary in saved.all_rooms(self._game, self._options.runtime.rooms_folder)
+            if codes.is_same_name(summary.name, name) and path not in self._seatless
+        ]
+        own_rooms = {}
+        for distance, path, summary in sorted(found, key=lambda each: each[0]):
+            if not any(closer < distance and other.keys & summary.keys for closer, _, other in found):
+                own_rooms[path] = summary
+        return own_rooms
 
     async def _look_up(self, code: str, own_rooms: dict[Path, Summary]) -> str:
         try:
@@ -139,6 +154,7 @@ class Arrival:
 
     async def _open_new(self, ticket: str | None) -> Opened:
         """Join as a new player, or create a room if there is no ticket. A failure leaves no file behind."""
+        self._link.name = _newcomer_name(self._options.name)
         path = saved.new_path(self._game, self._options.runtime.rooms_folder)
         version = self._game.version
         try:
@@ -157,7 +173,7 @@ class Arrival:
             if refused_by := refused_game_version(error):
                 raise NotAdmitted(version_refusal(refused_by, version)) from error
             raise
-        summary = Summary(version, self._options.name, constants=self._options.schema.codec.constants_digest)
+        summary = Summary(version, self._link.name, constants=self._options.schema.codec.constants_digest)
         summary = summary.with_keys(codes.key_of(self._options.code or ""))
         return Opened(member, self._new_slot(path, summary, ticket), was_saved=False, ticket=ticket)
 
@@ -168,6 +184,7 @@ class Arrival:
                 f"{room} was last played with version {summary.version} of the game, but this is version "
                 f"{self._game.version}. Update the game to resume it."
             )
+        self._link.name = displayed_name(summary.name)
         try:
             check_saved(self._options.schema, path, ticket, self._options.runtime.storage_at(path))
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
@@ -186,3 +203,10 @@ class Arrival:
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = summary.with_keys(codes.key_of(ticket or ""))
         return SaveSlot(path, summary, self._link, self._options.schema)
+
+
+def _newcomer_name(typed: object) -> str:
+    name = displayed_name(codes.cleaned_name(typed)) if isinstance(typed, str) else ""
+    if not name:
+        raise failover.UsageError(f"name must be a string that is not blank, got {typed!r:.80}")
+    return name

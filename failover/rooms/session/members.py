@@ -39,7 +39,7 @@ async def open_room_member(
         ticket=ticket,
         create=create,
         serve=partial(_serve_room, options, link, path),
-        name=options.name,
+        name=link.name,
         **options.for_member(),
     )
     member = await stack.enter_async_context(opening)

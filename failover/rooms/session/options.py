@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Protocol
@@ -22,6 +23,8 @@ BLOCKED_MAX_S = 30.0
 LOOP_TIMING: dict[str, Any] = {"snapshot_entries": 300, "kept_entries": 300, "snapshot_replay_s": 0.2}
 """A loop soon logs far more than its state holds, so a returning player is better served by a snapshot."""
 _GATEWAY_OPTIONS = ("guest_bind", "guest_port", "guest_url", "guest_proxy")
+_SESSION_ARGUMENTS = {"machine", "storage", "ticket", "create", "serve", "name"}
+_NETWORK_OPTIONS = {*inspect.signature(failover.open_member).parameters, *_GATEWAY_OPTIONS} - _SESSION_ARGUMENTS
 
 
 class OwnServer(Protocol):
@@ -51,6 +54,7 @@ class RoomOptions:
     target: str | SavedRoom | None
     """A code or a ticket as it was typed, a saved room, or None for a new room."""
     name: str
+    """The name as it was typed, which selects the saved room. `Link.name` is the one in use."""
     listed: bool
     plays: bool
     network: dict[str, Any]
@@ -89,6 +93,16 @@ class RoomOptions:
         if ":" not in bind:  # codes are looked up over IPv4
             options["bind"] = bind
         return options
+
+
+def check_option_names(network: dict[str, Any]) -> None:
+    """Raise TypeError for an unknown keyword argument, as Python would if there were no `**options`."""
+    for name in network:
+        if name not in _NETWORK_OPTIONS:
+            raise TypeError(
+                f"unknown option {name!r}; besides its named arguments, this function takes only network options "
+                "such as bind, port, addresses, relay and settings"
+            )
 
 
 def room_settings(settings: failover.Settings | None) -> failover.Settings:
