@@ -105,17 +105,19 @@ class Hosting:
         a change of address.
 
         Args:
-            timeout: If there are no events, wait up to this many seconds for one.
+            timeout: If there are no events, wait up to this many seconds for one. With `math.inf`, a closed game
+                returns at once.
         """
         deadline = self._coordinator.clock() + timeout
         while True:
             change = self._link.notifier.next_change() if timeout > 0 else None
+            is_over = timeout == math.inf and self._room.is_closed
             events = self._take_events()
             left_s = deadline - self._coordinator.clock()
-            if events or change is None or left_s <= 0:
+            if events or change is None or left_s <= 0 or is_over:
                 return events
             with suppress(TimeoutError):
-                change.result(min(left_s, threading.TIMEOUT_MAX))
+                change.result(left_s)
 
     def events(self) -> AsyncIterator[HostingEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""

@@ -230,6 +230,7 @@ def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:
         log_filter.filter_below(trio.lowlevel.current_root_task())  # also covers callbacks from other threads
 
         def close(wants_to_leave: bool) -> None:
+            callbacks.give_up_own_call()
             session.request_close(wants_to_leave)
             thread.cancel()
             thread.join()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
@@ -43,6 +44,12 @@ class Reply(Future[_T]):
             self._worker.wait_unless_stalled(CALLBACK_GRACE_S)
         self._on_result()
         return super().result()
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        """Block until the call has finished, and return its error, if any."""
+        if timeout is not None:
+            timeout = min(timeout, threading.TIMEOUT_MAX)  # a lock raises OverflowError for `math.inf`
+        return super().exception(timeout)
 
     def add_done_callback(self, fn: Callable[[Future[_T]], object]) -> None:
         """Call `fn(reply)` once the call has finished, even if the program does not poll.

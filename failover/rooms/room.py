@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import math
 import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable
@@ -85,15 +86,18 @@ class Room(Generic[View, Lobby, Live]):
         to 12 ms. If `view` needs `stored` variables, the host keeps its previous state during a slow move.
 
         Args:
-            timeout: If there are no events, wait up to this many seconds for one.
+            timeout: If there are no events, wait up to this many seconds for one. With `math.inf`, a closed room
+                returns at once.
         """
+        if timeout == math.inf and self.is_closed:
+            timeout = 0.0
         has_paused = self._catch_up is not None and self._catch_up.pause()
         change = self._link.notifier.next_change() if timeout > 0 else None
         events = self._take_events(is_paced=change is None, has_paused=has_paused)
         if change is None or events:
             return events
         with suppress(TimeoutError):
-            change.result(min(timeout, threading.TIMEOUT_MAX))
+            change.result(timeout)
         return self._take_events()
 
     def events(self) -> AsyncIterator[RoomEvent]:
@@ -512,7 +516,7 @@ class Room(Generic[View, Lobby, Live]):
         return self._spawn("rejoin", partial(self._link.connectivity.rejoin, split[0].generation))
 
     def close(self) -> None:
-        """Send any pending moves and disconnect. A `with` block does this for you.
+        """Send any pending moves, and those that their callbacks send, and disconnect. A `with` block does this.
 
         During a match, the player keeps the seat, and can return with `join_room` or `resume_room`. If the game
         has a `Game.lobby_type`, that also holds after a match, so that a series can continue on another day. A

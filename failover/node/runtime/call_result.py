@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import threading
 from collections.abc import Generator
 from concurrent.futures import Future
 from typing import Any, TypeVar
@@ -16,10 +17,25 @@ class CallResult(Future[_T]):
     Use `future.result(timeout)` in a plain thread, or `await future` in asyncio.
     """
 
+    def result(self, timeout: float | None = None) -> _T:
+        """Block until the call has finished, and return its result."""
+        return super().result(_lock_timeout(timeout))
+
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        """Block until the call has finished, and return its error, if any."""
+        return super().exception(_lock_timeout(timeout))
+
     def __await__(self) -> Generator[Any, None, _T]:
         import asyncio  # noqa: PLC0415  # the import takes 0.2 s, and most programs do not need it
 
         return asyncio.wrap_future(self).__await__()
+
+
+def _lock_timeout(timeout: float | None) -> float | None:
+    """Return None for a timeout such as `math.inf`, for which a lock would raise OverflowError."""
+    if timeout is not None and timeout >= threading.TIMEOUT_MAX:
+        return None
+    return timeout
 
 
 def is_in_asyncio() -> bool:

@@ -23,6 +23,7 @@ from failover.rooms.player.outbox import Call
 from failover.rooms.player.printer import print_unread
 from failover.rooms.protocol.commands import ListRoom
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.session import departure, log_filter
 from failover.rooms.session.arrival import Arrival
 from failover.rooms.session.members import open_room_member
@@ -38,6 +39,9 @@ DISK_GRACE_S = 0.5
 """A storage error that ends within this time is not reported."""
 CLOSE_TIMEOUT_S = 3.0
 """How long closing waits for pending calls."""
+CALLBACK_TIMEOUT_S = 2.0
+"""A callback that is older than this no longer delays closing. It may be waiting for the thread that closes."""
+CALLBACK_POLL_S = 0.005
 INVITATION_WAIT_S = 2.0
 """How long opening a room waits for its code. If it arrives later, `Room.code` is empty until then."""
 NEW_CODE_WAIT_S = 8.0
@@ -276,13 +280,27 @@ class Session:
         if self._options.own_server is not None:
             await self._options.own_server.finish()
         with trio.move_on_after(CLOSE_TIMEOUT_S):
-            await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
+            await self._wait_for_calls()
             await link.stop_streaming()
         should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
         if should_leave and self._may_leave and await departure.leave(member):
             self.state = SessionState.LEFT
         else:  # even after an earlier departure, which a rejoin has undone
             self.state = SessionState.JOINED
+
+    async def _wait_for_calls(self) -> None:
+        """Wait for the pending calls, and for any that their callbacks make."""
+        link = self.link
+        callbacks = CALLBACK_WORKER.get()
+        while True:
+            await link.notifier.wait_until(lambda: link.outbox.is_empty or link.connectivity.paused)
+            if link.connectivity.paused or link.notifier.is_closed:
+                return
+            # A callback sends its move before it ends, so the outbox must be checked second.
+            is_calling_back = callbacks is not None and callbacks.is_working(CALLBACK_TIMEOUT_S)
+            if not is_calling_back and link.outbox.is_empty:
+                return
+            await trio.sleep(CALLBACK_POLL_S)
 
     def _close_link(self, reason: str) -> None:
         if unsent := self.link.close(reason, is_requested=self._close_requested.is_set()):

@@ -38,12 +38,26 @@ class Worker:
         """A call stays here until it has returned."""
         self._finished = 0
         self._is_closed = False
+        self._given_up: _Call | None = None
         self._thread = threading.Thread(target=self._run, name=f"failover {name}", daemon=True)
 
     @property
     def backlog(self) -> int:
         """The number of calls that are waiting or running."""
         return len(self._calls)
+
+    def is_working(self, stall_s: float) -> bool:
+        """Return whether calls are pending, and the oldest is neither given up nor older than `stall_s`."""
+        with self._changed:
+            if not self._calls or self._calls[0] is self._given_up:
+                return False
+            return time.monotonic() < self._calls[0].submitted_at + stall_s
+
+    def give_up_own_call(self) -> None:
+        """If the caller is this worker's running call, record that it is about to wait for the worker's owner."""
+        with self._changed:
+            if threading.current_thread() is self._thread:
+                self._given_up = self._calls[0]
 
     def submit(self, function: Callable[[], object]) -> None:
         """Queue a call. If the worker has ended, make the call at once."""

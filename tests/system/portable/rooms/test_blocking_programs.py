@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import Future
 from contextlib import contextmanager
 
@@ -14,7 +16,8 @@ import pytest
 
 from failover import BecomeHost
 from failover.hosting import share_hosting
-from failover.rooms import Game, create_room, move
+from failover.node.runtime.call_result import CallResult
+from failover.rooms import Game, Reply, RoomClosed, create_room, move
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import BACKLOG_MAX, guarded_output
@@ -84,7 +87,9 @@ def suspended(room):
         yield
 
 
-def test_a_waiting_callback_delays_only_the_later_callbacks(room):
+def test_a_waiting_callback_delays_only_the_later_callbacks(room, monkeypatch):
+    monkeypatch.setattr("failover.rooms.session.session.CALLBACK_TIMEOUT_S", 0.1)
+
     async def await_moves():
         return [await room.send(Echo.echo, 3), await asyncio.wrap_future(room.send(Echo.echo, 4))]
 
@@ -136,6 +141,50 @@ def test_callbacks_can_fail_wait_for_a_move_and_close_the_room(room, caplog):
         room.send(Echo.echo, 1).add_done_callback(finish)
     assert outcome.result(DEADLINE_S) == 2
     assert "SystemExit: bye" in caplog.text
+
+
+def test_closing_sends_the_moves_of_callbacks(room, monkeypatch):
+    monkeypatch.setattr("failover.rooms.session.session.CLOSE_TIMEOUT_S", DEADLINE_S)
+    monkeypatch.setattr("failover.rooms.session.session.CALLBACK_TIMEOUT_S", DEADLINE_S)
+    replies = []
+
+    def send_next(_):
+        time.sleep(0.05)  # without a wait for this callback, the room closes meanwhile
+        replies.append(room.send(Echo.echo, len(replies)))
+        if len(replies) < 2:
+            replies[-1].add_done_callback(send_next)
+
+    with suspended(room):
+        room.send(Echo.echo, -1).add_done_callback(send_next)
+    room.close()
+    assert [each.result(0) for each in replies] == [0, 1]
+
+
+def test_closing_from_a_callback_does_not_wait_for_that_callback(room, monkeypatch):
+    monkeypatch.setattr("failover.rooms.session.session.CLOSE_TIMEOUT_S", 2 * DEADLINE_S)
+    monkeypatch.setattr("failover.rooms.session.session.CALLBACK_TIMEOUT_S", 2 * DEADLINE_S)
+    with suspended(room):
+        room.send(Echo.echo, 1).add_done_callback(lambda _: room.close())
+    wait_for(lambda: room.is_closed, "the room to close")
+
+
+@pytest.mark.parametrize("kind", [Reply, CallResult])
+@pytest.mark.parametrize("method", ["result", "exception"])
+def test_a_future_accepts_an_infinite_timeout(kind, method):
+    future = kind()
+    timer = threading.Timer(0.02, future.set_result, [None])
+    timer.start()
+    assert getattr(future, method)(math.inf) is None
+    timer.join()
+
+
+def test_an_infinite_poll_ends_once_the_game_is_closed(room):
+    with share_hosting("org.example.arena", bind="127.0.0.1") as hosting:
+        wait_for(lambda: any(isinstance(each, BecomeHost) for each in hosting.poll(math.inf)), "the server")
+    room.close()
+    for game in (room, hosting):
+        assert isinstance(game.poll(math.inf)[-1], RoomClosed)
+        assert game.poll(math.inf) == []
 
 
 def test_a_waiting_callback_does_not_block_later_saves():
