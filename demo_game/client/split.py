@@ -18,12 +18,6 @@ def split_text(status: failover.Interruption) -> str:
     return f"The game has split: {list_names(status.others)} continued separately." if status.split else ""
 
 
-def undone_removals(status: failover.Interruption) -> str:
-    """Return a sentence on the removed players who may return if this player rejoins, or ""."""
-    names = [name for name in status.split[0].kicked if name] if status.split else []
-    return f"Joining them undoes the removal of {list_names(names)}." if names else ""
-
-
 def split_notice(before: failover.Interruption, event: failover.Event) -> str:
     """Return the notice that an event calls for, or "" if it calls for none."""
     if isinstance(event, failover.Stopped):

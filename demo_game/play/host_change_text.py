@@ -44,3 +44,9 @@ def awaited_players(lost: failover.QuorumLost) -> str:
     if needed >= len(names):
         return list_names(names) or "the others"
     return list_names(names, "or") if needed == 1 else f"any {needed} of {list_names(names)}"
+
+
+def undone_removals(kicked: Sequence[str]) -> str:
+    """Return a sentence on the players in `GenerationMet.kicked`, or "" if it names none."""
+    names = [name for name in kicked if name]
+    return f"Joining them undoes the removal of {list_names(names)}." if names else ""

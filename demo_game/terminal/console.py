@@ -22,8 +22,8 @@ from demo_game.client.client import Client
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
-from demo_game.client.split import split_text, undone_removals
-from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players
+from demo_game.client.split import split_text
+from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players, undone_removals
 from demo_game.play.network_text import WITH_OPTION, code_reach
 from demo_game.portability import stdin_is_terminal
 from demo_game.table.commands import Back
@@ -240,8 +240,8 @@ def _status_lines(client: Client) -> list[str]:
         lines += _pause_lines(client, lost)
     if status.split:
         lines += [split_text(status), HOW_TO_REJOIN if status.can_rejoin else f"  {OTHER_IS_PAUSED}"]
-    if removals := undone_removals(status):
-        lines.append(f"  {removals}")
+        if removals := undone_removals(status.split[0].kicked):
+            lines.append(f"  {removals}")
     return lines
 
 

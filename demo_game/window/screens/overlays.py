@@ -9,8 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
-from demo_game.client.split import undone_removals
-from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED, list_names
+from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED, list_names, undone_removals
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
 from demo_game.table.table import Phase, playing
@@ -271,7 +270,7 @@ class SplitCard(Card):
                 "If you join them, the moves made here since the split are discarded and saved in a file. "
                 "If you keep playing, you can still join them later."
             )
-            if removals := undone_removals(client.host_changes.interruption):
+            if removals := undone_removals(client.host_changes.interruption.split[0].kicked):
                 text = f"{page.truncated(removals, 16.0, 520)} The moves made here since the split are discarded."
             if client.host_changes.interruption.outage.is_disk_failing:
                 text = "You cannot join them while this computer's disk is full or failing."

@@ -104,6 +104,23 @@ def test_without_a_quorum_moves_are_not_sent_and_a_known_loss_needs_confirmation
     assert session.calls == ["alone"]
 
 
+def test_a_player_with_an_older_copy_is_told_whom_to_ask():
+    session = Session()
+    changes = session.client.host_changes
+    changes.on_event(failover.QuorumLost(2, 5, ("Ben",)), TABLE, 0.0)
+    changes.on_outage(failover.Outage(("Ben",), advice="Ask Cyn to continue."))
+    screen = session.type()
+    assert "Ask Cyn to continue." in screen and "type  alone" not in screen
+    assert "To split the game instead" in session.type("alone") and session.calls == []
+
+
+def test_a_split_names_the_removals_that_rejoining_undoes():
+    session = Session()
+    met = failover.GenerationMet(member_id(1), bytes(16), 1, True, True, "Björn", kicked=("Mal", ""))
+    session.client.host_changes.on_event(met, TABLE, 0.0)
+    assert "Joining them undoes the removal of Mal." in session.type()
+
+
 def test_a_host_migration_is_announced_once():
     session = Session(replace(TABLE, host=member_id(1), hosts=1))
     changes, epoch = session.client.host_changes, failover.Epoch(failover.Generation(bytes(16)), failover.Term(1))
