@@ -9,6 +9,10 @@ rate is unlimited until one of two signals appears:
 - Heavy, lasting loss, which is how a short buffer or a relay's quota shows. Light loss is ignored.
 
 Without a signal, the estimate grows, slowly at first.
+
+A queue can also be foreign: a download fills it, or the path has become longer. What arrives is then merely what
+was sent, so each cut would cause the next, until the stream starves. The cut itself shows which kind a queue is.
+If the host sends less and the delay does not fall, the cut is undone, and that delay becomes the new minimum.
 """
 
 from __future__ import annotations
@@ -26,8 +30,12 @@ LATE_SPACING_S = 0.025
 """A queue is standing after `LATE_ARRIVALS` that are at least this far apart, with no timely one in between."""
 DRIFT = 0.002
 """The seconds per second by which the minimum delay and the jitter are forgotten. Clocks drift far less."""
-STEADY_S = 0.8
-"""A delay that stays the same for this long, although the rate was cut, is not caused by the stream."""
+FALL_SHARE = 0.125
+"""A queue is foreign if the delay has fallen by less than this share of what sending less should have drained.
+
+Other receivers and the log refill part of the stream's own queue. With a share of 0.5, seven receivers on a
+modeled upload of 3 Mbit/s often took it for a foreign one, and saw much older states.
+"""
 THROUGHPUT_S = 0.6
 ARRIVALS_MAX = 1024
 HEADROOM = 0.9
@@ -47,21 +55,24 @@ LOSS_RATE_MIN = 16_000
 class _Queue:
     """An unbroken series of late datagrams."""
 
-    def __init__(self, capacity_before: float) -> None:
+    def __init__(self, capacity_before: float, signaled_before: float) -> None:
         self.capacity_before = capacity_before
-        self.steady_since = 0.0
-        self._steady_delay_s = math.inf
+        self.signaled_before = signaled_before
         self._count = 0
         self._counted_at = -math.inf
         self._size = 0
         self._arrivals: deque[tuple[float, int]] = deque(maxlen=ARRIVALS_MAX)
         """The time of each recent arrival, and `_size` after it."""
+        self._sent_at = math.inf
+        """When the previous datagram was sent. Infinity makes the first state reset `_spared_s`."""
+        self._spared_s = 0.0
+        """How much the stream's own queue would have shrunk since the host began to send below the throughput."""
+        self._delay_max_s = -math.inf
+        self._fall_s = 0.0
+        """The largest fall of the delay during that time."""
 
-    def add(self, size: int, delay_s: float, now: float) -> float | None:
+    def add(self, size: int, now: float) -> float | None:
         """Record a late datagram. Return the throughput if the queue is standing."""
-        if abs(delay_s - self._steady_delay_s) > QUEUE_S / 2:
-            self._steady_delay_s = delay_s
-            self.steady_since = now
         if now >= self._counted_at + LATE_SPACING_S:
             self._count += 1
             self._counted_at = now
@@ -74,6 +85,23 @@ class _Queue:
             arrivals.popleft()
         since, size_before = arrivals[0]
         return (self._size - size_before) / max(now - since, LATE_SPACING_S)
+
+    def check_foreign(self, fragment: Fragment, delay_s: float, throughput: float) -> bool:
+        """Record a datagram of a standing queue. Return whether sending less has failed to shorten the queue."""
+        sent_at = fragment.sent_us / 1e6
+        self._spared_s += sent_at - self._sent_at
+        self._sent_at = sent_at
+        # A stream at `RATE_MIN` cannot send less, so it must count as sparing the link, or the cut would last.
+        self._spared_s -= fragment.wire_size / max(throughput, 2 * RATE_MIN)
+        self._fall_s = max(self._fall_s, self._delay_max_s - delay_s)
+        if not fragment.is_last:
+            return False  # the rest of the state will use some of the pause before it
+        if self._spared_s <= 0:
+            self._spared_s = 0.0
+            self._fall_s = 0.0
+            self._delay_max_s = delay_s
+        self._delay_max_s = max(self._delay_max_s, delay_s)
+        return self._spared_s > QUEUE_S and self._fall_s < FALL_SHARE * self._spared_s
 
 
 class _Loss:
@@ -141,7 +169,7 @@ class Bandwidth:
         self._jitter_s = min(max(self._jitter_s - DRIFT * elapsed_s, self._newest_sent_at - sent_at), JITTER_MAX_S)
         self.queue_s = 0.0
         if delay_s > self._delay_min_s + self._jitter_s + QUEUE_S:
-            self._on_late(fragment.wire_size, delay_s, now)
+            self._on_late(fragment, delay_s, now)
         else:
             self._queue = None
 
@@ -150,14 +178,16 @@ class Bandwidth:
             self._capacity = min(self._capacity, max(HEADROOM * throughput, LOSS_RATE_MIN))
             self._signaled_at = now
 
-    def _on_late(self, size: int, delay_s: float, now: float) -> None:
-        queue = self._queue = self._queue or _Queue(self._capacity)
-        throughput = queue.add(size, delay_s, now)
+    def _on_late(self, fragment: Fragment, delay_s: float, now: float) -> None:
+        queue = self._queue = self._queue or _Queue(self._capacity, self._signaled_at)
+        throughput = queue.add(fragment.wire_size, now)
         if throughput is None:
             return
-        if now - queue.steady_since >= STEADY_S:
+        if queue.check_foreign(fragment, delay_s, throughput):
             self._delay_min_s = delay_s
             self._capacity = queue.capacity_before
+            self._signaled_at = queue.signaled_before
+            self._queue = None
         else:
             self.queue_s = delay_s - self._delay_min_s
             self._capacity = min(queue.capacity_before, HEADROOM * throughput)

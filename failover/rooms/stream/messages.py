@@ -52,6 +52,11 @@ class Fragment(NamedTuple):
         """The size of the IP packet."""
         return HEADERS_SIZE + len(self.data)
 
+    @property
+    def is_last(self) -> bool:
+        """Whether this ends a state, or is a probe."""
+        return self.position >= self.total - 1
+
     def encode(self) -> bytes:
         """Return the message."""
         return _FRAGMENT.pack(*self[:-1]) + self.data

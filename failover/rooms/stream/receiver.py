@@ -101,8 +101,7 @@ class Reporter:
         """Record an arrival, and return a report if one is due."""
         self._bandwidth.on_fragment(fragment, now)
         self._count_states(fragment, now)
-        is_last = fragment.position >= fragment.total - 1
-        if is_last and (fragment.flags & (KEEP | REPORT_NOW) or not fragment.total):
+        if fragment.is_last and (fragment.flags & (KEEP | REPORT_NOW) or not fragment.total):
             interval_s = 0.0
         elif self._bandwidth.queue_s:
             interval_s = QUEUE_REPORT_S

@@ -3,6 +3,7 @@
 import heapq
 import itertools
 import random
+from collections import deque
 
 import pytest
 
@@ -10,10 +11,19 @@ from failover.net.diagnostics.faulty_link import AccessLink
 from failover.net.link_profiles import find_profile
 from failover.rooms.protocol.delta import diff_aligned, patch_untrusted
 from failover.rooms.stream import bases
+from failover.rooms.stream.bandwidth import Bandwidth
 from failover.rooms.stream.bases import Bases
 from failover.rooms.stream.flow import Flow
-from failover.rooms.stream.messages import KEEP, Fragment, parse_fragment_untrusted, split_delta
+from failover.rooms.stream.messages import (
+    HEADERS_SIZE,
+    KEEP,
+    RATE_MAX,
+    Fragment,
+    parse_fragment_untrusted,
+    split_delta,
+)
 from failover.rooms.stream.receiver import Assembler, Reporter
+from tests.support.video import video_queue_s
 
 PARTS = split_delta(0, [bytes(2700)])
 
@@ -128,6 +138,49 @@ def test_a_longer_path_is_not_mistaken_for_a_queue_for_long():
     path = Path([lambda now, _: now + (0.01 if now < 2 else 0.2)])
     path.run(4)
     assert path.run(5) == 1
+
+
+def test_a_stream_keeps_its_share_beside_a_video():
+    path = Path([lambda now, _: now + 0.01 + video_queue_s(now)])
+    assert path.run(20) > 0.75
+    assert path.reporter.slow_at < 0
+
+
+def test_a_stream_that_has_played_beside_a_video_still_drains_its_own_queue():
+    router = Bottleneck(20, queue_s=10)
+    path = Path([router, lambda now, _: now + video_queue_s(min(now, 6))])
+    path.run(6)
+    router.mbit = 1
+    path.run(2)
+    router.waits_s.clear()
+    assert path.run(10) > 0.5
+    assert max(router.waits_s) < 0.12
+
+
+def test_the_commits_on_a_slow_link_do_not_make_the_streams_own_queue_look_foreign():
+    router = Bottleneck(100, queue_s=10)
+    commits_at = deque(number / 3 for number in range(60))
+
+    def add_commits(now, size):
+        while commits_at and commits_at[0] <= now:
+            router(commits_at.popleft(), 3000)
+        return now
+
+    path = Path([add_commits, router])
+    path.run(2)
+    router.mbit = 0.3
+    path.run(3)
+    router.waits_s.clear()
+    assert path.run(15) > 0.08
+    assert max(router.waits_s) < 0.25
+
+
+def test_a_stream_below_the_minimum_rate_is_not_limited_by_a_longer_path():
+    bandwidth = Bandwidth(0.0)
+    for number in range(40):
+        fragment = Fragment(100_000 * number, 200 * number, 0, number, 0, 1, bytes(200 - HEADERS_SIZE))
+        bandwidth.on_fragment(fragment, number / 10 + (0.01 if number < 20 else 0.2))
+    assert bandwidth.rate == RATE_MAX
 
 
 def test_a_silent_receiver_gets_only_probes_until_it_answers():
