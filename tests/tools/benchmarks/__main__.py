@@ -85,6 +85,7 @@ COMPARABLE = (
     "rooms",
     "idle-room",
     "small-tick",
+    "scale",
     "guests",
     "departures",
     "survivor",
@@ -94,7 +95,7 @@ COMPARABLE = (
     "newcomer",
     "http",
 )
-"""The benchmarks that can run on a baseline revision. Some of them need release 0.3.0 or later."""
+"""The benchmarks that can run on a baseline revision. Some need release 0.3.0 or later, and `scale` 0.5.0."""
 PROFILES: dict[str, Callable[[Bench], str]] = {
     "commit": profiling.profile,
     "idle-room": lambda bench: room_overhead.profile(bench, "idle"),

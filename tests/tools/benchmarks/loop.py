@@ -100,7 +100,7 @@ def start_players(bench: Bench, module: str, options: Sequence[dict[str, Any]]) 
         players = []
         ticket = ""
         for seat, own in enumerate(options):
-            child = Child(module, own | {"seat": seat, "folder": str(folder), "ticket": ticket})
+            child = Child(module, own | {"seat": seat, "folder": str(folder), "ticket": ticket}, root=bench.root)
             players.append(stack.enter_context(child))
             ticket = child.wait(0)["ticket"]
         for player in players:

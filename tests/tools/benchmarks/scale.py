@@ -1,6 +1,6 @@
 """Measures how the cost of a room with 60 ticks a second grows with the game, beside a server on bare sockets.
 
-That server's figures are the floor. Only the `upload` scenario emulates a link, and it reports no CPU time.
+That server's figures are the floor. Only `upload` and `video` emulate a link, and they report no CPU time.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from tests.tools.benchmarks.scale_game import SCENARIOS
 
 HOST_CPU = "host's CPU per tick"
 DATAGRAMS = "all players' datagrams"
+STATES = "states that a follower draws"
 GOALS = {
     f"base: {HOST_CPU}, room to bare sockets": at_most(4.5),
     "base: host's disk writes": at_most(0.35),
@@ -24,6 +25,7 @@ GOALS = {
     "spawning: ticks": at_least(59),
     f"eight: {DATAGRAMS}, room to bare sockets": at_most(1.4),
     "upload: age of the oldest view, p50": at_most(500),
+    f"video: {STATES}, room to bare sockets": at_least(0.5),
 }
 
 
@@ -43,7 +45,7 @@ def scale(bench: Bench) -> list[Row]:
         room = _measure(bench, name, "room", bench.sizes.scale_s)
         for label, figure in room.items():
             rows.append(_row(f"{name}: {label}", figure, floor=bare[label].value))
-            if label in (HOST_CPU, DATAGRAMS):
+            if label in (HOST_CPU, DATAGRAMS) or (label == STATES and SCENARIOS[name].has_video):
                 ratio = figure.value / bare[label].value
                 rows.append(_row(f"{name}: {label}, room to bare sockets", Figure(ratio, "x")))
         if HOST_CPU in room:
@@ -71,7 +73,7 @@ def _measure(bench: Bench, name: str, kind: str, duration_s: float) -> dict[str,
     figures = {
         "ticks": Figure(host["ticks"] / host["took_s"], "/s"),
         "host's frames": Figure(host["frames"] / host["took_s"], "/s"),
-        "states that a follower draws": Figure(fmean(each["states"] / each["took_s"] for each in others), "/s"),
+        STATES: Figure(fmean(each["states"] / each["took_s"] for each in others), "/s"),
         "age of the oldest view, p50": Figure(1000 * max(each["age_s"] for each in results), "ms"),
         "host's upload": Figure(8 * host["sent"] / host["took_s"] / 1e6, "Mbit/s"),
         DATAGRAMS: Figure(sum(each["datagrams"] for each in results) / host["ticks"], "/tick"),

@@ -28,6 +28,8 @@ class Scenario:
     """The CPU time that the first player spends in Python code in each frame."""
     upload_bits_per_s: int = 0
     """Each player's upload limit, or 0 for none."""
+    has_video: bool = False
+    """Whether the first player's datagrams wait behind the bursts of a video."""
 
 
 SCENARIOS = {
@@ -40,6 +42,7 @@ SCENARIOS = {
     "spawning": Scenario(is_spawning=True),
     "eight": Scenario(players=8),
     "upload": Scenario(upload_bits_per_s=1_000_000),
+    "video": Scenario(upload_bits_per_s=20_000_000, has_video=True),
 }
 
 

@@ -19,6 +19,7 @@ from typing import Any
 import psutil
 
 from failover import NetSettings
+from tests.support.video import video_queue_s
 from tests.support.waiting import wait_for
 from tests.system.support.parentage import die_with_parent
 from tests.tools.benchmarks.loop_players import FRAME_S, INPUT, RATE, Reassembler, RoomPlayer, fragments_of
@@ -93,6 +94,7 @@ class Upload:
         self.size = 0
         self.datagrams = 0
         self._bits_per_s = 0
+        self._has_video = False
         self._free_at = 0.0
         self._queue: queue.SimpleQueue[tuple[float, socket.socket, bytes, Any]] = queue.SimpleQueue()
         self._send_now = socket.socket.sendto
@@ -102,8 +104,9 @@ class Upload:
 
         socket.socket.sendto = sendto  # type: ignore[method-assign, assignment]  # a room opens its own socket
 
-    def limit(self, bits_per_s: int) -> None:
+    def limit(self, bits_per_s: int, *, has_video: bool) -> None:
         self._bits_per_s = bits_per_s
+        self._has_video = has_video
         threading.Thread(target=self._send_queued, daemon=True).start()
 
     def _send(self, sender: socket.socket, data: bytes, address: Any) -> int:
@@ -116,7 +119,10 @@ class Upload:
         if self._free_at - now <= QUEUE_S:
             self.size += size
             self._free_at = max(self._free_at, now) + 8 * size / self._bits_per_s
-            self._queue.put((self._free_at, sender, bytes(data), address))
+            due_at = self._free_at
+            if self._has_video:
+                due_at += video_queue_s(now)
+            self._queue.put((due_at, sender, bytes(data), address))
         return len(data)
 
     def _send_queued(self) -> None:
@@ -192,7 +198,7 @@ def _run(*, kind: str, scenario_name: str, seat: int, folder: str, ticket: str) 
             wait_for(player.is_settled, "a running match")
         else:
             if scenario.upload_bits_per_s:
-                upload.limit(scenario.upload_bits_per_s)
+                upload.limit(scenario.upload_bits_per_s, has_video=scenario.has_video and seat == 0)
             _play(player, upload, render_s, request["warm_up_s"])
             answer |= _play(player, upload, render_s, request["duration_s"])
         print(json.dumps(answer), flush=True)
