@@ -206,7 +206,6 @@ class Arrival:
 
 
 def _newcomer_name(typed: object) -> str:
-    name = displayed_name(codes.cleaned_name(typed)) if isinstance(typed, str) else ""
-    if not name:
-        raise failover.UsageError(f"name must be a string that is not blank, got {typed!r:.80}")
-    return name
+    if not isinstance(typed, str) or not typed:
+        raise failover.UsageError(f"name must be a string that is not empty, got {typed!r:.80}")
+    return displayed_name(codes.cleaned_name(typed)) or " "  # a blank name has always been accepted

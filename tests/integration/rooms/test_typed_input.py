@@ -28,6 +28,10 @@ async def test_names_are_cleaned_and_a_returning_player_gets_the_saved_spelling(
     assert again.room._link.name == "Ben Lee"
 
 
+async def test_a_blank_name_is_still_accepted(party):
+    assert names(await party.open(Diary, " \n")) == [" "]
+
+
 async def test_saves_with_similar_names_are_each_reached_by_their_exact_name(party, monkeypatch):
     ada = await party.open(Diary, "Ada")
     with monkeypatch.context() as older_release:
@@ -60,7 +64,7 @@ async def test_a_kick_takes_a_similar_name_only_if_it_can_mean_nobody_else(party
 @pytest.mark.parametrize(
     ("arguments", "error", "message"),
     [
-        ({"name": " \n"}, UsageError, "not blank"),
+        ({"name": ""}, UsageError, "not empty"),
         ({"code": ""}, BadTicket, "the code is empty"),
         ({"code": " \n"}, BadTicket, "the code is empty"),
         ({"code": "192.168.1.5:5555"}, BadTicket, "this is an IP address"),
