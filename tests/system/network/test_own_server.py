@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import signal
+from contextlib import ExitStack
 
 import pytest
 
@@ -14,6 +15,7 @@ from tests.system.network.support.laptops import NAMES, Laptops
 from tests.system.network.support.namespaces import inside, ip, run
 from tests.system.network.support.relayed_cluster import RelayProcess
 
+DISK_SIZE = 8 << 20
 NO_UDP_OVER_IPV4 = """
 table ip no_udp {
     chain input {
@@ -207,3 +209,33 @@ def test_a_player_is_told_when_only_a_relay_leads_to_the_host(open_homes, tmp_pa
         game.running.pop(0).kill()
         ben.expect("host_address: 127.0.0.1, prompt: None")
         game.check_history()  # the saves did pass through the relay
+
+
+@pytest.fixture
+def small_disks(lan, tmp_path):
+    """Give each of two laptops a disk of its own for its saved games."""
+    with ExitStack() as stack:
+        disks = [tmp_path / name for name in NAMES[:2]]
+        for disk in disks:
+            disk.mkdir()
+            run("mount", "-t", "tmpfs", "-o", f"size={DISK_SIZE}", "none", str(disk))
+            stack.callback(run, "umount", "--lazy", str(disk))
+        yield disks
+
+
+def test_a_server_stops_while_its_saves_cannot_commit(small_disks, game):
+    game.gather(2)
+    host = game.wait_for_host()
+    (guest,) = game.others(host)
+    server = game.running[host]
+    since = len(server.output)
+
+    filler = small_disks[guest] / "filler"
+    with pytest.raises(OSError, match="No space left"):
+        filler.write_bytes(bytes(DISK_SIZE))
+    server.type("autoplay")
+    server.expect(f"prompt: The game is paused: the disk of {NAMES[guest]}'s computer", since)
+    server.expect("StopHost", since)
+
+    filler.unlink()
+    game.check_history()
