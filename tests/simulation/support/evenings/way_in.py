@@ -38,10 +38,12 @@ def enter(promises, friend, inviter, kind, text=None):
     """Type an invitation, answer any split with `rejoin`, and check the outcome. No faults occur meanwhile."""
     saved_id = friend.member if friend.saved_rooms() else None
     may_be_refused = any(kick.player_id == saved_id for kick in promises.kicks)
+    code = inviter.room.code
     type_invitation(promises, friend, inviter, kind, text)
     partner = _await_outcome(promises, friend, inviter)
     is_refused = isinstance(friend.refusal, NotAdmitted | RoomClosed)
-    if may_be_refused and is_refused and inviter.is_playing:
+    # The friend's arrival can give another copy its quorum. The inviter may then move there, and get its code.
+    if is_refused and inviter.is_playing and (may_be_refused or inviter.room.code != code):
         type_invitation(promises, friend, inviter, kind, text)
         partner = _await_outcome(promises, friend, inviter)
     if partner is None:
