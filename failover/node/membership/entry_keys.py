@@ -30,6 +30,9 @@ class EntryKeys:
         """The keys that this member had seen before it started."""
         self._keys = self.stored
 
+    def __contains__(self, key: bytes) -> bool:
+        return key in self._keys
+
     def record(self, secrets: Sequence[Secrets]) -> None:
         """Add the entry keys of these secrets, which are ordered newest first."""
         loop = self._context.loop

@@ -17,6 +17,7 @@ import math
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import NoReturn
 
 import trio
@@ -41,6 +42,11 @@ NOTICE_S = 2.5
 """How much later than this member a peer may notice the pause. A learner or a new process takes longest."""
 FOLLOW_S = OUTAGE_S + NOTICE_S
 """How long a choice waits for a peer to fork, and for this member to follow it."""
+STEP_S = POLL_INTERVAL_S / 2
+"""The interval at which a pending choice is repeated."""
+REQUEST_EXPIRY_S = 8 * STEP_S
+NOTE_DISK_TEST = "disk test"
+"""The key of a metadata record that is only ever written."""
 
 
 @immutable
@@ -74,6 +80,7 @@ class Continuation:
         """The peers whose history has all of this member's play and more, with those of its generation first."""
         self._takes_part = False
         self._asked = Signal()
+        self._asked_at = -math.inf
         self._choosing = trio.Lock()
         self._founder: MemberId | None = None
         """The member that should fork, while a choice is pending."""
@@ -109,6 +116,7 @@ class Continuation:
         """Handle a peer's `Waiting` message."""
         self._reports[sender] = _Report(report.founder, self._clock())
         if report.founder == self._context.me:
+            self._asked_at = self._clock()
             self._asked.notify()
 
     async def serve(self, fork: Callable[[], Awaitable[object]]) -> NoReturn:
@@ -118,11 +126,9 @@ class Continuation:
             await self._asked.wait()
             if self._takes_part and self._is_paused:
                 with suppress(FailoverError):  # the peer reports this to its player
-                    await self.choose(fork, is_wanted=self._is_asked)
+                    await self.choose(fork, is_forwarded=True)
 
-    async def choose(
-        self, fork: Callable[[], Awaitable[object]], is_wanted: Callable[[], bool] = lambda: True
-    ) -> None:
+    async def choose(self, fork: Callable[[], Awaitable[object]], *, is_forwarded: bool = False) -> None:
         """End the pause by calling `fork`, or by following the peer that should fork instead.
 
         Raises:
@@ -134,37 +140,52 @@ class Continuation:
             return
         async with self._choosing:
             try:
-                is_founder = await self._agree_on_founder(is_wanted)
+                is_founder = await self._agree_on_founder(is_forwarded=is_forwarded)
             finally:
                 self._founder = None
             if is_founder:
                 await fork()
 
-    async def _agree_on_founder(self, is_wanted: Callable[[], bool]) -> bool:
+    async def _agree_on_founder(self, *, is_forwarded: bool) -> bool:
         """Return whether this member must fork, or False once that has become unnecessary."""
         me = self._context.me
         deadline = self._clock() + FOLLOW_S
         claimed_at = math.inf
-        while not self._generations.is_switching and self._engine.view.leader is None and is_wanted():
+        has_written = self._test_disk()
+        while not self._generations.is_switching and self._engine.view.leader is None:
             self._context.lifecycle.check_open()
+            now = self._clock()
+            if is_forwarded and now - self._asked_at > REQUEST_EXPIRY_S:
+                break
             self._find_newer()
             self._founder = self._pick_founder()
             if advice := self._advice():
                 raise Refused(advice)
-            claimed_at = min(claimed_at, self._clock()) if self._founder == me else math.inf
-            if self._founder == me and self._have_all_answered_since(claimed_at):
+            claimed_at = min(claimed_at, now) if self._founder == me else math.inf
+            # Requests that have waited in the socket arrive all at once, and may be long outdated.
+            is_wanted = not is_forwarded or self._asked_at >= claimed_at + STEP_S
+            if is_wanted and has_written.is_set() and self._have_all_answered_since(claimed_at):
                 return True
-            if self._clock() >= deadline:
+            if now >= deadline and not is_forwarded:
                 if self._newer_since:
                     raise Refused(_ask_to_continue(self._names(self._newer_since)))
                 return True
             self.poll()
             await self._wait_briefly()
+            if self._clock() - now > REQUEST_EXPIRY_S:  # this process was frozen, so its peers may have moved on
+                claimed_at = math.inf
         return False
+
+    def _test_disk(self) -> trio.Event:
+        """Start a write. A founder is unreachable until its fork is stored, so its peers would leave it out."""
+        has_written = trio.Event()
+        note = partial(self._context.storage.set_note, NOTE_DISK_TEST, repr(self._clock()).encode())
+        self._engine.writer.run(note, lambda _: has_written.set())
+        return has_written
 
     async def _wait_briefly(self) -> None:
         """Following a founder stops this member and cancels its tasks, but must complete the choice."""
-        with trio.move_on_after(POLL_INTERVAL_S / 2, shield=True):
+        with trio.move_on_after(STEP_S, shield=True):
             await self._context.lifecycle.is_over.wait()
         if not self._generations.is_leaving:
             await trio.lowlevel.checkpoint()
@@ -212,15 +233,10 @@ class Continuation:
     def _is_leaderless(self) -> bool:
         return self._engine.view.leader is None and self._meetings.is_settled
 
-    def _is_asked(self) -> bool:
-        """A request must still be repeated, because one that has waited in the socket may be long outdated."""
-        recent = self._fresh_reports(within_s=2 * POLL_INTERVAL_S)
-        return self._context.me in recent.values()
-
-    def _fresh_reports(self, within_s: float = SILENT_S) -> dict[MemberId, MemberId | None]:
+    def _fresh_reports(self) -> dict[MemberId, MemberId | None]:
         now = self._clock()
         reports = sorted(self._reports.items())
-        return {peer: each.founder for peer, each in reports if now - each.received_at < within_s}
+        return {peer: each.founder for peer, each in reports if now - each.received_at < SILENT_S}
 
     def _connected_players(self) -> list[MemberId]:
         """Return the connected peers of this generation. A witness is left out, because it cannot fork."""

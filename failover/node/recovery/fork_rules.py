@@ -92,6 +92,16 @@ class Side:
     has_played: bool | None
 
 
+class Typed(enum.Enum):
+    """Where the new code or ticket leads that the player has typed."""
+
+    NOTHING = enum.auto()
+    THEIRS = enum.auto()
+    ELSEWHERE = enum.auto()
+    """It leads to another copy than the peer's, or has yet to be resolved."""
+    UNANSWERED = enum.auto()
+
+
 @immutable
 class MeetingFacts:
     """What a member knows about itself and one running peer in another generation."""
@@ -106,8 +116,7 @@ class MeetingFacts:
     """False if `Settings.rejoins` is off, the other side cannot take this member back, or the player has asked for
     another copy.
     """
-    is_preferred: bool = False
-    """Whether the player has asked for the other side's copy."""
+    typed: Typed = Typed.NOTHING
     yields: bool = False
     is_witness: bool = False
     peer_keeps_play: bool = True
@@ -151,6 +160,8 @@ class Decision:
 def decide(facts: MeetingFacts, timers: MeetingTimers, now: float) -> Decision:
     """Return what a member does about one peer. Pass the timers of the previous decision about that peer."""
     timers = _advanced(timers, facts, now)
+    if facts.typed is Typed.ELSEWHERE:  # a question about this copy could hide the one about the typed copy
+        return Decision(timers, Report.MET, joins=False)
     is_undetermined = None in (facts.ours.has_played, facts.theirs.has_played)
     have_just_met = timers.both_run_since is not None and not _has_lasted(timers.both_run_since, UNKNOWN_S, now)
     if is_undetermined and have_just_met:
@@ -178,21 +189,21 @@ def _advanced(timers: MeetingTimers, facts: MeetingFacts, now: float) -> Meeting
 
 
 def _is_blocked(facts: MeetingFacts) -> bool:
-    """Return whether a side has a host, but play keeps the other side's member from joining it."""
+    """Return whether a side has a host, but play or a typed code keeps the other member from joining it."""
     ours = facts.ours
     theirs = facts.theirs
     if ours.has_host and theirs.has_host:
         return ours.has_played is not False and theirs.has_played is not False
     if ours.has_host:
         return facts.peer_keeps_play and theirs.has_played is True
-    return theirs.has_host and ours.has_played is True
+    return theirs.has_host and (ours.has_played is True or facts.typed is Typed.UNANSWERED)
 
 
 def _should_move(facts: MeetingFacts, timers: MeetingTimers) -> bool:
     """Return whether this member, which has nothing to lose, is the one that moves."""
     if not (facts.may_join and facts.theirs.has_host):
         return False
-    if facts.is_preferred and facts.theirs.has_played:
+    if facts.typed is Typed.THEIRS and facts.theirs.has_played:
         return True  # waiting would let this side elect a host and play
     if facts.ours.has_host:
         return facts.ours.has_played is False and (facts.theirs.has_played is not False or facts.yields)

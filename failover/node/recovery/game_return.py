@@ -16,7 +16,7 @@ from failover.node.bootstrap.join_client import store_secrets
 from failover.node.bootstrap.rejoin import RejoinAsJoiner
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery import fork_rules, leaving
-from failover.node.recovery.fork_rules import Comparison, MeetingTimers
+from failover.node.recovery.fork_rules import Comparison, MeetingTimers, Typed
 from failover.node.recovery.generation_meetings import GenerationMeetings
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.histories import Histories
@@ -91,9 +91,11 @@ class GameReturn:
 
     @property
     def has_found_host(self) -> bool:
-        """Whether a peer that has a host is answering, and is believed."""
+        """Whether a peer that has a host is answering, is believed, and is in a game that the player wants."""
+        leads_to = self._meetings.typed_game.leads_to
         believed = (each for each in self._answered.values() if each.is_verified or each.route.is_typed)
-        return any(each.lineage.has_host for each in believed)
+        hosted = (each.generation for each in believed if each.lineage.has_host)
+        return any(leads_to(each) in (Typed.NOTHING, Typed.THEIRS) for each in hosted)
 
     @property
     def paused_newcomer(self) -> str:

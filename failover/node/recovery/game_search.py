@@ -110,6 +110,8 @@ class GameSearch:
         self.rejoin_failure = startup.rejoin_failure
         """See `StartupState.rejoin_failure`."""
         self.typed_game = meetings.typed_game
+        self._typed_key: bytes | None = None
+        """The entry key of the latest typed ticket."""
         self._contacts: dict[MemberId, _Lead] = {}
         self._callers: dict[MemberId, _Lead] = {}
         self._missing_since: dict[MemberId, float] = {}
@@ -144,6 +146,7 @@ class GameSearch:
         credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
         contacts = [each for each in ticket.contacts if each.member != self._context.me]
         if is_typed:
+            self._typed_key = ticket.entry_key
             self.typed_game.set_contacts([each.member for each in contacts])
         for contact in contacts:
             earlier = self._contacts.get(contact.member)
@@ -240,7 +243,8 @@ class GameSearch:
             return
         self._trust.record_connected(filter(self._meetings.is_in_contact, self._directory.members))
         if self._engine.view.leader is not None:
-            self.typed_game.on_running(self._engine.generation)
+            knows_ticket = self._typed_key is None or self._typed_key in self._directory.entry_keys
+            self.typed_game.on_running(self._engine.generation, knows_ticket=knows_ticket)
         self._callers = self._unexpired(self._callers)
         if not self._is_paused:
             self._contacts = self._unexpired(self._contacts)

@@ -18,7 +18,7 @@ from failover.net.peers import Peers
 from failover.node.bootstrap.rejoin import NOTE_REFUSED_BY
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery import fork_rules, leaving
-from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side
+from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side, Typed
 from failover.node.recovery.generations import Generations
 from failover.node.recovery.histories import Histories
 from failover.node.recovery.kicks import Kicks
@@ -221,6 +221,7 @@ class GenerationMeetings:
         """Collect the inputs of `fork_rules.decide`."""
         is_witness = self._replica.is_witness
         generation = theirs.line[0].generation
+        typed = self.typed_game.leads_to(generation)
         is_allowed = self._context.settings.rejoins and generation != self._refused_by
         return MeetingFacts(
             ours=Side(self._has_host(), fork_rules.has_played(comparison, is_witness=is_witness)),
@@ -229,8 +230,8 @@ class GenerationMeetings:
                 comparison, is_abandoned_witness=is_witness and self._have_all_voters_left()
             ),
             no_quorum_s=self.no_quorum_s,
-            may_join=is_allowed and self._can_admit(theirs) and not self.typed_game.rules_out(generation),
-            is_preferred=self.typed_game.prefers(generation),
+            may_join=is_allowed and self._can_admit(theirs) and typed in (Typed.NOTHING, Typed.THEIRS),
+            typed=typed,
             yields=self._yields_to(theirs),
             is_witness=is_witness,
             peer_keeps_play=isinstance(theirs, LineageWithLogEnds),

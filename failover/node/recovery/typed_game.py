@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable, Sequence
 
 from failover.ids import Generation, MemberId
+from failover.node.recovery.fork_rules import Typed
 
 RESOLVE_S = 8.0
 """How long the invitation's issuer gets to respond. That allows for a lookup and two attempts to connect."""
@@ -38,23 +39,30 @@ class TypedGame:
         self.is_pending = True
         self.is_new = is_new
 
-    def on_running(self, generation: Generation) -> None:
-        """Record that this member has a leader in `generation`."""
-        self.is_pending = self._may_be_outside(generation)
+    def on_running(self, generation: Generation, *, knows_ticket: bool) -> None:
+        """Record that this member has a leader in `generation`. `knows_ticket` is whether it has its entry key."""
+        is_unanswered = self.generation is None and not self.is_resolving
+        if self.generation == generation or (is_unanswered and knows_ticket):
+            self.is_pending = False
+
+    def on_rejoin_chosen(self, generation: Generation) -> None:
+        """Record the player's choice of a copy, which replaces that of the invitation."""
+        self.is_pending = self.is_pending and generation == self.generation
 
     def set_contacts(self, contacts: Sequence[MemberId]) -> None:
         """Record the contacts of the latest ticket for the invitation. The first is its issuer."""
         self._contacts = contacts
 
     def on_lookup_failed(self) -> None:
-        """Stop expecting a response, unless there is a ticket."""
-        if not self._contacts:
+        """Stop expecting a response, unless the invitation is new."""
+        if not self.is_new:
             self._resolving_until = -math.inf
 
     @property
     def generation(self) -> Generation | None:
-        """The typed game, if it is responding. The other contacts may have moved on, so they count only late."""
-        contacts = self._contacts[:1] if self._clock() < self._resolving_until else self._contacts
+        """The typed game, if it is responding. The other contacts may have moved, so a new issuer goes first."""
+        awaits_issuer = self.is_new and self._clock() < self._resolving_until
+        contacts = self._contacts[:1] if awaits_issuer else self._contacts
         return next(filter(None, map(self._generation_of, contacts)), None)
 
     @property
@@ -76,13 +84,13 @@ class TypedGame:
         """Whether a removal has been reported, and the typed game has not been found elsewhere."""
         return self._clock() < self._removal_expires_at and self.generation in (None, self._removed_from)
 
-    def rules_out(self, generation: Generation) -> bool:
-        """Return whether this member must not join `generation` by itself."""
-        return self.is_new and self._may_be_outside(generation)
-
-    def prefers(self, generation: Generation) -> bool:
-        """Return whether the player has chosen `generation` over the other copies."""
-        return self.is_pending and self.is_new and self.generation == generation
+    def leads_to(self, generation: Generation) -> Typed:
+        """Return the value of `MeetingFacts.typed` for a peer in `generation`."""
+        if not (self.is_pending and self.is_new):
+            return Typed.NOTHING
+        if self._may_be_outside(generation):
+            return Typed.ELSEWHERE
+        return Typed.UNANSWERED if self.generation is None else Typed.THEIRS
 
     def _may_be_outside(self, generation: Generation) -> bool:
         return self.is_pending and (self.is_resolving or self.generation not in (None, generation))

@@ -113,6 +113,7 @@ class Connectivity:
 
     async def rejoin(self, generation: Generation, member: Member[RoomView]) -> None:
         """Give up this copy of the game for that of `generation`. The member stops, and the session reopens it."""
+        self._search.typed_game.on_rejoin_chosen(generation)
         member.rejoin(generation)
         self._has_chosen_rejoin = True
 

@@ -6,6 +6,8 @@ import pytest
 import trio
 
 from failover import Refused, Settings
+from failover.messages import Waiting
+from failover.node.member_internals import MemberInternals
 from failover.node.recovery.continuation import Continuation
 from failover.rooms import MoveRejected, MovesDiscarded, Paused, Split, saved_rooms
 from tests.support.tiers import grid, long
@@ -162,6 +164,33 @@ async def test_a_choice_is_not_lost_with_the_computer_that_it_was_forwarded_to(p
     cyn.turn_wifi_off()
     await offer(ben).choose()
     await check_play_together([ben], ["Ben"])
+
+
+async def test_a_newer_copy_with_a_full_disk_is_neither_forked_nor_left_behind(party):
+    ben, cyn = await without_ada(party)
+    cyn.disk.fill()
+    try:
+        with pytest.raises(Refused, match=ASK_CYN):
+            await offer(ben).choose()
+        await cyn.until(lambda room: "disk of this computer is full" in room.prompt.text)
+        await trio.sleep(3)
+    finally:
+        cyn.disk.repair()
+    await trio.sleep(10)
+    assert ben.room.is_paused and cyn.room.is_paused
+    ben.seen()
+    ben.events.clear()
+    await offer(ben).choose()
+    await check_play_together([ben, cyn], ["Ben", "Cyn"])
+
+
+async def test_requests_that_have_waited_in_the_socket_start_no_game(party):
+    ben, cyn = await without_ada(party)
+    continuation = MemberInternals(cyn.room._link.member).continuation
+    for _ in range(20):
+        continuation.on_report(ben.room.player.id, Waiting(cyn.room.player.id))
+    await trio.sleep(10)
+    assert cyn.room.is_paused
 
 
 async def test_the_loss_names_a_newer_copy_that_this_member_would_not_follow(party):

@@ -696,12 +696,24 @@ async def test_a_new_code_leads_to_its_game_even_if_another_copy_answers_first(p
     assert (moves(ben), ben.room.seat, ada.seen(Split)) == (["alone"], 1, [])
 
 
-async def test_a_new_code_whose_game_is_gone_does_not_keep_a_player_out_of_the_other_copy(party):
+async def test_a_new_code_whose_game_does_not_respond_leads_to_another_copy_only_by_choice(party):
     ada, ben, _ = await kick_a_player_who_plays_on(party)
     ticket = ada.room.ticket
     await ada.crash()
     ben = await party.open(Evening, "Ben", ticket, at=ben.transport.address)
+    await trio.sleep(60)
+    assert (moves(ben), ben.seen(Split)) == ([], [Split(("Mal",))])
+    await ben.room.prompt.find("rejoin").choose()
     await ben.until(lambda room: moves(ben) == ["offline"])
+
+
+async def test_a_new_code_leads_to_its_game_when_that_responds_late(party):
+    ada, ben, _ = await kick_a_player_who_plays_on(party)
+    ada.turn_wifi_off()
+    ben = await party.open(Evening, "Ben", ada.room.ticket, at=ben.transport.address)
+    await ben.until(lambda room: room.is_split)
+    ada.turn_wifi_on()
+    await ben.until(lambda room: moves(ben) == ["alone"])
 
 
 @pytest.mark.parametrize("way", ["code", "saved"])
