@@ -28,6 +28,7 @@ from failover.node.recovery.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
 from failover.node.runtime.signals import Signal
 from failover.raft.core import Core
+from failover.raft.effects import StopReason
 from failover.raft.status import CoreStatus, FollowerStatus
 
 POLL_S = presence.POLL_INTERVAL_S
@@ -133,6 +134,22 @@ class MemberInternals:
         """How many snapshots this member has received since it was opened."""
         return self._parts.snapshots.received_count
 
+    def followers(self) -> dict[MemberId, FollowerStatus]:
+        """See `Core.followers`."""
+        return self._parts.engine.with_core(Core.followers)
+
+    def is_delivering_to(self, member: MemberId) -> bool:
+        """Return whether the transport holds entries for a member."""
+        return bool(self._parts.engine.with_peers(lambda peers, _: peers.held_labels()).get(member))
+
+    def measure_snapshot(self) -> int:
+        """Encode a snapshot, and return its size in bytes."""
+        return sum(map(len, self._parts.replica.snapshot()))
+
+    def skip_ahead(self, member: MemberId) -> None:
+        """See `Core.skip_ahead`."""
+        self._parts.loop.command(lambda core, now: core.skip_ahead(member, now))
+
     def avoid_hosting(self, seconds: float) -> None:
         """Make this member the last choice as the next host."""
         self._parts.loop.command(lambda core, now: core.deprioritize(now + seconds))
@@ -148,7 +165,7 @@ class MemberInternals:
 
     def resign(self) -> None:
         """End this member's period as host, and cause an election."""
-        self._parts.loop.command(Core.resign)
+        self._parts.loop.command(lambda core, now: core.resign(now, reason=StopReason.HANDED_OVER))
 
     @property
     def latest_leader(self) -> MemberId | None:
@@ -178,7 +195,7 @@ class MemberInternals:
 
 
 class HostInternals:
-    """Reads how far the host's entries have come, lets a follower skip some, and carries streamed ticks."""
+    """Reads how far the host's entries have come, and carries streamed ticks."""
 
     def __init__(self, host: Host[Any]) -> None:
         self._session = host._session
@@ -217,24 +234,12 @@ class HostInternals:
         """See `Core.restart_commit_timeout`."""
         self._engine.with_core(Core.restart_commit_timeout)
 
-    def is_delivering_to(self, member: MemberId) -> bool:
-        """Return whether the transport holds entries for a member."""
-        return bool(self._engine.with_peers(lambda peers, _: peers.held_labels()).get(member))
-
     def base_round_trip_s(self, member: MemberId) -> float:
         """Return the round-trip time to a member without queuing, or 0 if it is unknown."""
         link = self._engine.with_peers(lambda peers, now: peers.links(now)).get(member)
         if link is None or link.round_trip_min_ms is None:
             return 0.0
         return link.round_trip_min_ms / 1000
-
-    def measure_snapshot(self) -> int:
-        """Encode a snapshot, and return its size in bytes."""
-        return sum(map(len, self._context.replica.snapshot()))
-
-    def skip_ahead(self, member: MemberId) -> None:
-        """See `Core.skip_ahead`."""
-        self._context.loop.command(lambda core, _: core.skip_ahead(member))
 
     def is_relayed(self, member: MemberId) -> bool:
         """Return whether the path to a member leads through the relay server or another member."""

@@ -326,10 +326,10 @@ class Core:
             frozenset(voters), frozenset(learners), command, now, frozenset(new_witnesses)
         )
 
-    def skip_ahead(self, member: MemberId) -> None:
+    def skip_ahead(self, member: MemberId, now: float) -> None:
         """Take a snapshot, and send it to a follower in place of the entries that the follower still lacks."""
         if self._leader_role is not None:
-            self._leader_role.replication.request_skip(member)
+            self._leader_role.replication.request_skip(member, now)
 
     def restart_commit_timeout(self, now: float) -> None:
         """Keep a leader from stepping down for lack of commits, because its entries are arriving, if slowly."""

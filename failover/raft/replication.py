@@ -136,15 +136,18 @@ class Replication:
         if progress.begin_snapshot(snapshot.last_index, snapshot.last_term, now):
             self._state.out.send_snapshot.append(member)
 
-    def request_skip(self, member: MemberId) -> None:
+    def request_skip(self, member: MemberId, now: float) -> None:
         """See `Core.skip_ahead`."""
         progress = self.progress.get(member)
         if progress is not None and progress.sending is not SNAPSHOT and member not in self._witnesses:
             progress.wants_skip = True
-            self._state.apply_progress.request_snapshot()
+            if self._state.apply_progress.applied_index > self._state.log.snapshot_index:
+                self._state.apply_progress.request_snapshot()
+            else:  # the stored snapshot is current, and the next commit may need this follower
+                self.begin_skips(now)
 
     def begin_skips(self, now: float) -> None:
-        """Send the snapshot that has just been stored to the followers for which it was requested."""
+        """Send the stored snapshot to the followers for which it was requested."""
         index = self._state.log.snapshot_index
         for member, progress in self.progress.items():
             is_due = progress.wants_skip and progress.sending is not SNAPSHOT and progress.match_index < index

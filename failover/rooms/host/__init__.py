@@ -19,7 +19,7 @@ The first six modules decide what a command does. They do no I/O, so `LocalRoom`
     proposer.py         holds the working state, and proposes changes
     backlog.py          limits the uncommitted ticks
     bottleneck.py       finds the disk or the link that holds them up
-    stragglers.py       lets a player with a slow link skip ahead
+    stragglers.py       lets a player with a slow link skip ahead, even before the leader hosts
     timekeeper.py       wakes the proposer for ticks and timers
     bots.py             runs `Game.run_on_host`
     server.py           the server function: requests, presence and the clock

@@ -2,17 +2,21 @@
 
 The game slows down only for the quorum. Any other member would fall further and further behind, so it is sent a
 snapshot in place of its backlog. A snapshot includes the replies to moves and the latest emitted events.
+
+The review runs on any leader, not only on the host. A new leader cannot host until a quorum has stored its first
+entry, and that quorum may include a straggler.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from typing import NoReturn
 
 import trio
 
-from failover import Host, MemberId
-from failover.node.member_internals import HostInternals
+from failover import Member, MemberId
+from failover.node.member_internals import MemberInternals
 from failover.node.runtime.signals import Poller
 from failover.rooms.protocol.view import RoomView
 
@@ -24,17 +28,20 @@ SAVING_MIN = 2
 
 
 class Stragglers:
-    """Watches the followers during one period as host."""
+    """Watches the followers whenever a member is the leader.
 
-    def __init__(self, host: Host[RoomView]) -> None:
-        self._host = host
-        self._internals = HostInternals(host)
+    Args:
+        on_behind: Receives the followers that lack an overdue entry, after each review.
+    """
+
+    def __init__(self, member: Member[RoomView], on_behind: Callable[[set[MemberId]], None]) -> None:
+        self._member = member
+        self._internals = MemberInternals(member)
+        self._on_behind = on_behind
         self._recent: deque[tuple[float, int]] = deque()
         """The time and the applied index of each review within the last `LAG_MAX_S`."""
         self._overdue_index = 0
         """The entries up to this index have been committed for at least `LAG_MAX_S`."""
-        self.behind: set[MemberId] = set()
-        """The followers that lack such an entry. They get no streamed ticks, which leaves the link to the log."""
 
     async def run(self) -> NoReturn:
         """Review the followers while the log grows, and until those that respond have caught up."""
@@ -44,19 +51,28 @@ class Stragglers:
             await poller.wait(is_idle=is_idle)
             self._review(trio.current_time())
             followers = self._internals.followers()
-            is_idle = not any(each.missing_bytes and each.silent_s <= SILENT_S for each in followers.values())
+            if followers and not self._member.is_host:
+                is_idle = False  # nothing is applied yet, so no signal would follow a straggler's first response
+            else:
+                is_idle = not any(each.missing_bytes and each.silent_s <= SILENT_S for each in followers.values())
 
     def _review(self, now: float) -> None:
         """Send a snapshot to each follower that is far behind, if that is faster and loses no event."""
-        view = self._host.state
+        followers = self._internals.followers()
+        if not followers:  # a new leader knows nothing of its followers, so each gets `LAG_MAX_S` to respond
+            self._recent.clear()
+            self._overdue_index = 0
+            self._on_behind(set())
+            return
+        view = self._member.state
         self._recent.append((now, view.index))
         while self._recent[0][0] <= now - LAG_MAX_S:
             _, self._overdue_index = self._recent.popleft()
         snapshot_size = 0
-        followers = self._internals.followers()
-        self.behind = {member for member, each in followers.items() if each.received_index < self._overdue_index}
+        behind = {member for member, each in followers.items() if each.received_index < self._overdue_index}
+        self._on_behind(behind)
         for member, follower in followers.items():
-            if member not in self.behind or follower.silent_s > SILENT_S:
+            if member not in behind or follower.silent_s > SILENT_S:
                 continue
             if not self._internals.is_delivering_to(member):
                 continue  # the link is not the cause, or a snapshot is already in transit

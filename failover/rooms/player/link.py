@@ -84,6 +84,8 @@ class Link:
         self.streamed = StreamedStates()
         self.is_closing = False
         """Whether this member, if it is the host, must commit each tick instead of streaming it."""
+        self.stragglers: set[MemberId] = set()
+        """On the leader, the followers that get no streamed ticks, which leaves their links to the log."""
         self.live = LiveValues(self.notifier.run_soon, is_streamed=schema.is_streamed)
         self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
@@ -181,6 +183,10 @@ class Link:
             await self.notifier.wait_until(lambda: self._run > run)
         if waiting.cancelled_caught and self._run == run:
             self.connectivity.on_slow_rejoin()
+
+    def on_stragglers(self, members: set[MemberId]) -> None:
+        """Record which followers are far behind."""
+        self.stragglers = members
 
     def show_streamed(self, state: StreamedState) -> None:
         """Handle the host's latest streamed state."""

@@ -13,7 +13,6 @@ from failover.rooms import saved
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.proposer import CommandRunner, Proposer
 from failover.rooms.host.server import serve
-from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.host.timekeeper import keep_time
 from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
@@ -55,13 +54,12 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
     warn = partial(runtime.log_problem, logging.WARNING)
     log = LoopLog(options.schema, runtime.on_bug, warn, link.call_counts)
     live = partial(link.live.latest, host.id)
-    stragglers = Stragglers(host)
     sender = StateSender(host, warn)
 
     def stream(state: StreamedState) -> bool:
         if link.is_closing:
             return False
-        sender.send(state.encode(), skipped=stragglers.behind)
+        sender.send(state.encode(), skipped=link.stragglers)
         link.show_streamed(state)
         return True
 
@@ -83,10 +81,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         on_command=runtime.on_command,
     )
     runner: CommandRunner = proposer
-    tasks: list[Callable[[], Awaitable[None]]] = [
-        partial(keep_time, options.schema, host, proposer),
-        stragglers.run,
-    ]
+    tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
     if options.schema.is_streamed:
         tasks.append(sender.run)
     if needs_legacy_proposer(host):

@@ -17,6 +17,7 @@ from failover.node.member_internals import MemberInternals
 from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
+from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.player.connectivity import continue_when_asked
 from failover.rooms.player.link import Link
 from failover.rooms.player.outbox import Call
@@ -258,6 +259,7 @@ class Session:
             nursery.start_soon(link.invitation.report_reach, member)
             nursery.start_soon(link.connectivity.keep_pause_current)
             nursery.start_soon(continue_when_asked, member)
+            nursery.start_soon(Stragglers(member, link.on_stragglers).run)
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)

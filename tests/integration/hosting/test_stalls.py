@@ -35,6 +35,15 @@ async def test_a_slow_player_skips_ahead_and_does_not_hold_up_the_next_server(ar
     assert (await host_among(ben, cyn, seconds=8)).world == noise(10_000, 69)
 
 
+async def test_a_slow_player_skips_ahead_under_a_leader_that_needs_their_vote_to_host(arena):
+    ada, ben, cyn = await arena.gather(3)
+    limit_download(arena.party, cyn.laptop, 0.5)
+    for frame in range(20):  # 16 s of Cyn's link, and the host fails before it lets her skip
+        await ada.save(noise(50_000, frame))
+    await ada.laptop.crash()
+    assert (await host_among(ben, cyn, seconds=8)).world == noise(50_000, 19)
+
+
 async def test_both_players_learn_that_the_next_server_is_waiting_for_a_slow_link(arena):
     ada, ben, cyn = await arena.gather(3)
     link = limit_download(arena.party, cyn.laptop, 0.2)
@@ -71,6 +80,7 @@ async def test_a_server_stops_while_a_disk_is_full_and_then_serves_again(arena, 
             assert each.hosting.prompt.choices == ()
         await trio.sleep(1)
 
+    ada.events.clear()
     ben.events.clear()
     disk.repair()
     host = await host_among(ada, ben)
@@ -79,6 +89,7 @@ async def test_a_server_stops_while_a_disk_is_full_and_then_serves_again(arena, 
     assert in_flight.exception(0) is last.exception(0) is None
     await host.save("again")
     await until(lambda: ben.seen(HostChanged) and ada.hosting.prompt is ben.hosting.prompt is None)
+    assert {each.cause for each in ada.seen(HostChanged) + ben.seen(HostChanged)} == {"handed over"}
 
 
 @pytest.mark.parametrize(("mbit", "size"), [(0.08, 100_000), pytest.param(0.3, 1_000_000, marks=pytest.mark.long)])

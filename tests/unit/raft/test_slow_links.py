@@ -54,7 +54,7 @@ def skipping():
     for _ in range(3):
         propose(leader, LARGE)
     leader.answer_appends(B)
-    leader.core.skip_ahead(C)
+    leader.core.skip_ahead(C, leader.now)
     assert leader.round().snapshots_taken
     leader.core.on_snapshot_stored(meta(leader.core.applied_index, leader.core.term), leader.now)
     assert leader.round().snapshots_sent == [C]
@@ -67,6 +67,13 @@ def test_a_follower_that_skips_gets_only_the_entries_after_the_snapshot(skipping
     assert resent(skipping, 2, held=[]) == []
     skipping.get(C, AppendResponse(skipping.core.term, True, index - 1))
     assert [each.index for each in skipping.last(AppendEntries, C).entries] == [index]
+
+
+def test_a_skip_uses_the_stored_snapshot_if_nothing_was_applied_since(skipping):
+    skipping.core.on_snapshot_sent(C, skipping.now, arrived=False)
+    skipping.round()
+    skipping.core.skip_ahead(C, skipping.now)
+    assert skipping.round().snapshots_sent == [C, C]
 
 
 def test_a_failed_skip_falls_back_to_the_log(skipping):
