@@ -12,7 +12,7 @@ def blocks(page: str) -> list[str]:
 
 
 TRIO_SERVER, GUESS = blocks("README.md")
-OWN_SERVER = blocks("docs/low-level/host-events.md")[1]
+OWN_SERVER = blocks("docs/hosting/in-process.md")[1]
 PORTED_LOOP = blocks("docs/rooms/porting.md")[0]
 
 

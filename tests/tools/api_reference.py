@@ -70,7 +70,7 @@ PAGES = {
     "hosting": Page(
         "failover.hosting",
         "Host migration for a game that keeps its own server and sockets. Start with"
-        " [Keep your own server](../../low-level/host-events.md).",
+        " [Run a server in the player's process](../../hosting/in-process.md).",
         "share_hosting open_hosting saved_games Hosting Computer HostUnavailable HostingEvent",
         package="failover.hosting",
     ),

@@ -30,7 +30,7 @@ PRINTED = {
     "guess.py": readme.GUESS,
     "bumpers/own_server.py": readme.OWN_SERVER,
     "bumpers/ported_loop.py": readme.PORTED_LOOP,
-    "gold.py": readme.blocks("docs/low-level/host-events.md")[0],
+    "gold.py": readme.blocks("docs/hosting/in-process.md")[0],
     "bids.py": BIDS,
     "play.py": PLAY,
     "tag.py": TAG,

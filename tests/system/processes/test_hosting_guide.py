@@ -1,4 +1,4 @@
-"""Runs the programs of docs/low-level/host-events.md on real processes. `test_bumpers.py` plays Bumpers."""
+"""Runs the programs of docs/hosting/in-process.md on real processes. `test_bumpers.py` plays Bumpers."""
 
 import re
 import signal
@@ -16,7 +16,7 @@ from tests.system.support.ports import free_ports
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
-PAGE = (ROOT / "docs" / "low-level" / "host-events.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs" / "hosting" / "in-process.md").read_text(encoding="utf-8")
 MACHINES_PAGE = (ROOT / "docs" / "low-level" / "built-in-state-machines.md").read_text(encoding="utf-8")
 SAMPLE = re.compile(r"```python\n(.*?)```", re.DOTALL)
 GOLD, _, STORY_SERVER = SAMPLE.findall(PAGE)
