@@ -26,6 +26,15 @@ TRY_CURRENT_CODE = "If others are still playing, reopen the game on this compute
 """A kick revokes the code. If all known members have gone too, only the new code leads to the game."""
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
+STILL_CONNECTED = "You cannot continue alone, because other players are still connected or have only just left."
+REFUSALS = {
+    "there is a host": STILL_CONNECTED,
+    "wait for QuorumLost": STILL_CONNECTED,
+    "it has not received the state yet": "You cannot continue alone, because you have not received the game yet.",
+    "its membership is ending": "You cannot continue alone, because you are leaving this game.",
+    "joining another generation": "The game is already resuming.",
+}
+"""The player's version of each refusal of `Member.continue_alone`, by the end of its message."""
 
 
 class Connectivity:
@@ -157,8 +166,11 @@ class Connectivity:
         if self._outages is None:
             return Outage()
         outage = self._outages.outage
+        obstacle = self._search.answers.obstacle
+        if outage.problem and obstacle:  # otherwise a kicked player would only wait for a full disk
+            return replace(outage, problem=f"{outage.problem}. {_describe_obstacle(obstacle)}")
         if self.status.is_quorum_lost and outage.missing and _is_plain_wait(outage) and not outage.advice:
-            if obstacle := self._search.answers.obstacle:
+            if obstacle:
                 return replace(outage, problem=obstacle)
             if self._searched_s >= SEARCH_S:
                 return replace(outage, advice=self._advice())
@@ -174,7 +186,7 @@ class Connectivity:
         obstacle = self._search.answers.obstacle
         if obstacle and obstacle not in self._reported_obstacles:
             self._reported_obstacles.add(obstacle)
-            self._notifier.announce(MoveRejected("rejoin", f"You are not in the other game, because {obstacle}."))
+            self._notifier.announce(MoveRejected("rejoin", f"{_describe_obstacle(obstacle)}."))
 
     def _set_status(self, status: Interruption) -> None:
         if not _is_searching(status):
@@ -216,12 +228,26 @@ class Connectivity:
 
 async def continue_together(member: Member[RoomView]) -> None:
     """End a pause without the missing players, from the newest copy among those who are present."""
-    await MemberInternals(member).continuation.choose(partial(member.continue_alone, accept_loss=True))
+    await MemberInternals(member).continuation.choose(partial(_continue_alone, member))
 
 
 async def continue_when_asked(member: Member[RoomView]) -> NoReturn:
     """Act on the choice of a player whose copy is older than this one."""
     await MemberInternals(member).continuation.serve(partial(member.continue_alone, accept_loss=True))
+
+
+async def _continue_alone(member: Member[RoomView]) -> None:
+    try:
+        await member.continue_alone(accept_loss=True)
+    except failover.Refused as error:
+        for ending, sentence in REFUSALS.items():
+            if str(error).endswith(ending):
+                raise failover.Refused(sentence) from error
+        raise  # the message names the archive that has the player's game
+
+
+def _describe_obstacle(obstacle: str) -> str:
+    return f"You are not in the other game, because {obstacle}"
 
 
 def _is_plain_wait(outage: Outage) -> bool:

@@ -7,10 +7,11 @@ import random
 import pytest
 import trio
 
-from failover import Timing
+from failover import Refused, Timing
 from failover.node.recovery.outage_watch import UNEXPLAINED
 from failover.node.recovery.stall_watch import StallWatch
-from failover.rooms import Paused, Resumed, tick
+from failover.rooms import MoveRejected, Paused, Resumed, tick
+from failover.rooms.player.connectivity import STILL_CONNECTED
 from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary
 
@@ -132,3 +133,44 @@ async def test_neither_idling_nor_a_brief_disk_error_is_a_pause(party, game):
     laptops[1].disk.repair()
     await trio.sleep(10)
     assert [announcements(each) for each in laptops] == [[], []]
+
+
+async def pause_ada_with_bens_disk(party):
+    """Leave Ada and Ben connected but unable to elect a host, while Cyn continues offline."""
+    ada, ben, cyn = await party.match(Diary)
+    await ada.room.send(Diary.write, "shared")
+    await trio.sleep(3)
+    ben.disk.fill()
+    ada.turn_wifi_off()
+    cyn.turn_wifi_off()
+    await trio.sleep(5)
+    await cyn.room.continue_alone()
+    ada.turn_wifi_on()
+    await ada.until(lambda room: str(room.pause) == blames("Ben's computer"))
+    return ada, cyn
+
+
+async def test_a_pause_for_a_full_disk_also_reports_a_kick_in_another_copy(party):
+    ada, cyn = await pause_ada_with_bens_disk(party)
+    await cyn.until(lambda room: room.is_owner)
+    await cyn.room.kick("Ben")
+    await cyn.room.kick("Ada")
+    cyn.turn_wifi_on()
+    await trio.sleep(30)
+    ada.seen()
+    assert ada.room.prompt.text.startswith(blames("Ben's computer"))
+    assert "you were removed from Cyn's game" in ada.room.prompt.text
+    assert sum("you were removed" in str(each) for each in ada.seen(Paused)) == 1
+
+
+@pytest.mark.parametrize("has_host", [False, True])
+async def test_a_player_who_cannot_continue_alone_gets_a_plain_reason(party, has_host):
+    if has_host:
+        ada, ben = await party.match(Looping, TWO)
+        ben.disk.fill()
+        await ada.until(lambda room: room.is_paused)
+    else:
+        ada, _ = await pause_ada_with_bens_disk(party)
+    with pytest.raises(Refused):
+        await ada.room.continue_alone()
+    assert [str(each) for each in ada.seen(MoveRejected)] == [STILL_CONNECTED]
