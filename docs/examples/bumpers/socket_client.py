@@ -4,6 +4,7 @@ import contextlib
 import json
 import socket
 import sys
+import time
 
 import drawing
 import model
@@ -17,6 +18,7 @@ class Client:
         self.socket: socket.socket | None = None
         self.world: model.World | None = None
         self.seat: int | None = None
+        self.received_at = time.monotonic()
 
     def connect(self, address: str, port: int) -> None:
         self.close()
@@ -32,8 +34,11 @@ class Client:
             self.socket.sendto(json.dumps(message).encode(), self.server_address)
             while True:  # until there is nothing left to read
                 self.world, self.seat = decode(self.socket.recv(65536))
+                self.received_at = time.monotonic()
 
     def banner(self) -> str:
+        if time.monotonic() - self.received_at > 2:
+            return "The server is not responding"
         if self.world is None:
             return "Waiting for the server"
         return self.world.winner and f"{self.world.winner} wins!"

@@ -42,6 +42,8 @@ class Server:
         data, address = self.socket.recvfrom(1024)
         message = json.loads(data)
         player = message["player"]
+        if not self.admits(player):
+            return
         if player not in self.seats:
             self.world.add_car(len(self.seats), str(message["name"]))
             self.seats[player] = len(self.seats)
@@ -51,6 +53,9 @@ class Server:
         self.world.cars[seat].steer(*message["direction"])
         if message["dash"]:
             self.world.cars[seat].dash()
+
+    def admits(self, player: str) -> bool:
+        return True
 
     def close(self) -> None:
         self.socket.close()

@@ -6,8 +6,10 @@ python hosted.py Ben 5555 CODE    joins it, or returns to it
 
 import asyncio
 import json
+import math
 import sys
 import threading
+import time
 import uuid
 from collections.abc import Callable
 from contextlib import suppress
@@ -15,6 +17,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from websockets.asyncio.client import ClientConnection, connect
+from websockets.asyncio.server import Server as Listener
 from websockets.asyncio.server import ServerConnection, broadcast, serve
 from websockets.exceptions import WebSocketException
 
@@ -22,6 +25,9 @@ from failover import BecomeHost, Epoch, FailoverError, HostChanged, NotHost, Out
 from failover.hosting import Hosting, open_hosting
 
 GAME_ID = "org.example.story"
+UNREACHABLE_S = 5
+TIMEOUTS: dict[str, Any] = {"open_timeout": 2, "ping_interval": 1, "ping_timeout": 2, "close_timeout": 1}
+"""With the defaults, a dead connection would go unnoticed for most of a minute."""
 
 
 @dataclass
@@ -38,17 +44,53 @@ class World:
         return f"You wrote line {len(self.lines)}."
 
 
+def player_of(connection: ServerConnection) -> str:
+    return connection.request.path.removeprefix("/") if connection.request else ""
+
+
 class Server:
     def __init__(self, hosting: Hosting, epoch: Epoch) -> None:
         self.hosting = hosting
         self.epoch = epoch
         saved = hosting.load()
         self.world: World = World() if saved is None else saved
+        self.listener: Listener | None = None
+
+    async def listen(self, port: int) -> None:
+        try:
+            self.listener = await serve(self.handle, "0.0.0.0", port, **TIMEOUTS)
+        except OSError as error:  # the port is taken
+            self.hosting.resign(error)
+        else:
+            self.watchdog = asyncio.create_task(self.resign_if_unreachable(self.listener))
+
+    def close(self) -> None:
+        if self.listener:
+            self.watchdog.cancel()
+            self.listener.close()
+
+    async def resign_if_unreachable(self, listener: Listener) -> None:
+        reached_at = time.monotonic()
+        while time.monotonic() - reached_at < UNREACHABLE_S:
+            await asyncio.sleep(0.25)
+            others = {each.player_id for each in self.hosting.computers if each.is_connected}
+            others.discard(self.hosting.player_id)
+            if not others or any(player_of(each) in others for each in listener.connections):
+                reached_at = time.monotonic()
+        self.hosting.resign("the other players cannot reach its port")
+
+    def admits(self, connection: ServerConnection) -> bool:
+        """Return False for a kicked player, and for a client of another game."""
+        return player_of(connection) in {each.player_id for each in self.hosting.computers}
 
     async def handle(self, connection: ServerConnection) -> None:
+        if not self.admits(connection):
+            return
         with suppress(WebSocketException, NotHost, OutcomeUnknown):  # the client retries on the next host
             await self.publish(connection)
             async for message in connection:
+                if not self.admits(connection):  # the player has been kicked
+                    return
                 answer = self.apply(json.loads(message))
                 await self.publish(connection)
                 await connection.send(json.dumps({"answer": answer}))
@@ -63,7 +105,7 @@ class Server:
     async def publish(self, connection: ServerConnection) -> None:
         update = json.dumps({"story": self.world.lines})
         await self.hosting.save(self.world, self.epoch)
-        broadcast(connection.server.connections, update)
+        broadcast([each for each in connection.server.connections if self.admits(each)], update)
 
 
 class Client:
@@ -88,13 +130,20 @@ class Client:
             broadcast([self.connection], self.pending)  # unlike `send`, this neither waits nor raises
 
     async def keep_connected(self, url: str) -> None:
+        warn_at = time.monotonic() + 2
         while True:
+            self.connection = None
             with suppress(OSError, WebSocketException):
                 await self.run(url)
+            if self.connection:
+                warn_at = time.monotonic() + 2
+            elif time.monotonic() >= warn_at:
+                warn_at = math.inf
+                print("The server is not responding.")
             await asyncio.sleep(0.1)
 
     async def run(self, url: str) -> None:
-        async with connect(url, proxy=None) as connection:
+        async with connect(f"{url}/{self.player_id}", proxy=None, **TIMEOUTS) as connection:
             self.connection = connection
             self.send_pending()
             async for message in connection:
@@ -131,17 +180,15 @@ async def main(name: str, port: str, code: str | None = None) -> None:
         print("Code:", hosting.code)
         client = Client(hosting.player_id)
         read_keyboard(lambda line: dispatch(line, hosting, client))
-        listener = client_task = None
+        server = client_task = None
         try:
             async for event in hosting.events():
                 if isinstance(event, BecomeHost):
-                    try:
-                        listener = await serve(Server(hosting, event.epoch).handle, "0.0.0.0", int(port))
-                    except OSError as error:
-                        hosting.resign(error)
+                    server = Server(hosting, event.epoch)
+                    await server.listen(int(port))
                 elif isinstance(event, StopHost):
-                    if listener:
-                        listener.close()
+                    if server:
+                        server.close()
                 elif isinstance(event, HostChanged):
                     print("The host is", event.name)
                     if client_task:
@@ -150,8 +197,8 @@ async def main(name: str, port: str, code: str | None = None) -> None:
                 else:
                     print(hosting.prompt or event)
         finally:
-            if listener:
-                listener.close()
+            if server:
+                server.close()
 
 
 if __name__ == "__main__":

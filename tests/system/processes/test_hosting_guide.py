@@ -58,7 +58,7 @@ def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_i
 
 def test_the_page_quotes_the_story_example():
     source = (STORY / "hosted.py").read_text(encoding="utf-8")
-    assert STORY_SERVER in source
+    assert STORY_SERVER.removeprefix("class Server:\n") in source
 
 
 def test_the_story_is_playable_without_the_library():

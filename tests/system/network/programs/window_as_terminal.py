@@ -3,13 +3,15 @@
 python window_as_terminal.py SCRIPT ARGUMENTS...
 
 A window does not show when a move or a save has been committed, so this program also prints "Confirmed".
-The line "close" closes the window.
+The line "close" closes the window, and "drag" blocks its event loop until "drop", as Windows does. In Bumpers,
+"watch N" prints "Moved" once the balls have been drawn in N more positions.
 """
 
 import itertools
 import runpy
 import sys
 import threading
+import time
 from pathlib import Path
 
 import pygame
@@ -22,6 +24,9 @@ folder = Path(sys.argv[0]).parent
 sys.path.insert(0, str(folder))
 previous_frame = []
 frame = []
+is_dropped = threading.Event()
+is_dropped.set()
+ball_positions = set()
 
 
 class RecordingFont(pygame.font.Font):
@@ -55,10 +60,38 @@ def reporting(method, every):
     return call
 
 
+def wait_for_event(timeout, wait=pygame.event.wait):
+    if not is_dropped.is_set():
+        sys.stdout.write("Dragging\n")
+        is_dropped.wait()
+    return wait(timeout)
+
+
+def watch_balls(count):
+    ball_positions.clear()
+    while len(ball_positions) < count:
+        time.sleep(0.05)
+    sys.stdout.write("Moved\n")
+
+
+def recording_balls(draw_world):
+    def draw(screen, world, me):
+        ball_positions.add(tuple(tuple(each.position) for each in world.balls))
+        draw_world(screen, world, me)
+
+    return draw
+
+
 def press_keys():
     for line in sys.stdin:
         if line == "close\n":
             pygame.event.post(pygame.event.Event(pygame.QUIT))
+        elif line == "drag\n":
+            is_dropped.clear()
+        elif line == "drop\n":
+            is_dropped.set()
+        elif line.startswith("watch "):
+            watch_balls(int(line.split()[1]))
         else:
             pygame.event.post(pygame.event.Event(pygame.KEYDOWN, key=pygame.key.key_code(line.strip())))
 
@@ -68,11 +101,13 @@ if folder.name == "bumpers":
     import model
 
     model.WINNING_SCORE = 10_000  # no match may end on a busy computer
+    drawing.draw_world = recording_balls(drawing.draw_world)
     drawing.write = lambda screen, text, *_, **__: frame.append(text)  # its cache would hide texts from the font
 else:
     pygame.font.Font = RecordingFont
 Room.send = reporting(Room.send, every=1)
 Hosting.save = reporting(Hosting.save, every=30)  # a save with a callback skips the usual batching
+pygame.event.wait = wait_for_event
 pygame.display.flip = print_new_texts
 threading.Thread(target=press_keys, daemon=True).start()
 runpy.run_path(sys.argv[0], run_name="__main__")
