@@ -92,6 +92,14 @@ class MemberInternals:
         """Return the path that is in use, if there is one."""
         return self._parts.engine.with_peers(lambda peers, _: peers.path_to(member))
 
+    def is_relayed(self, member: MemberId) -> bool:
+        """See `HostInternals.is_relayed`."""
+        return isinstance(self.path_to(member), RelayedAddress)
+
+    def has_exited(self, member: MemberId) -> bool:
+        """Return whether an exit notice has proved that a member's latest known process has ended."""
+        return member in self._parts.engine.view.exited
+
     def last_contact(self, member: MemberId) -> float:
         """Return when the latest datagram from a member arrived."""
         time = self._parts.engine.last_heard(member)
@@ -192,6 +200,11 @@ class MemberInternals:
     def answer_stream(self, host: MemberId, epoch: Epoch, body: bytes) -> None:
         """Send an unreliable message to the handler of `HostInternals.receiving_stream`."""
         self._parts.unreliable.send_stream(epoch, Direction.STREAM_TO_HOST, [(host, body)])
+
+    def send_to_host(self, host: MemberId, bodies: Iterable[bytes]) -> None:
+        """Like `answer_stream`, for several messages, in the latest epoch that this member knows."""
+        if epoch := self._parts.unreliable.epoch:
+            self._parts.unreliable.send_stream(epoch, Direction.STREAM_TO_HOST, ((host, each) for each in bodies))
 
 
 class HostInternals:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typing
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import asynccontextmanager, nullcontext
 from functools import partial
 from types import UnionType
 from typing import Any, Protocol
@@ -15,6 +15,7 @@ import failover
 from failover import ListedGame, UsageError
 from failover.logs import player_logger
 from failover.node.runtime.loop_thread import LoopThread
+from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms import tryout
 from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Live, Lobby, Player
@@ -217,10 +218,13 @@ def room_options(
     )
 
 
-def _open_session(options: RoomOptions) -> AbstractAsyncContextManager[Session]:
-    if tryout.is_active():
-        return tryout.open_tryout_session(options)
-    return open_session(options)
+@ki_protected
+@asynccontextmanager
+async def _open_session(options: RoomOptions) -> AsyncIterator[Session]:
+    own_server = nullcontext() if options.own_server is None else options.own_server.opened(options)
+    open_one = tryout.open_tryout_session if tryout.is_active() else open_session
+    async with own_server, open_one(options) as session:
+        yield session
 
 
 def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:

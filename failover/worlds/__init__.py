@@ -95,6 +95,7 @@ Each part imports only those above it:
     codec.py             WorldCodec
     annotated_codec.py   its implementation without `state_types`
     graph_codec.py       its implementation with them, and new_codec
+    opaque_codec.py      holds the worlds of a server script, which has its own codec in another process
     observer.py          the points at which checks attach
     working_copy.py      WorkingCopy
     live_world.py        LiveWorld
@@ -116,17 +117,20 @@ from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
 from failover.worlds.graph_codec import new_codec
 from failover.worlds.live_world import LiveWorld
 from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.opaque_codec import NO_WORLD, OpaqueCodec, seal, unseal_untrusted
 from failover.worlds.static.cache import ReaderCaches, StaticCache
 from failover.worlds.working_copy import WorkingCopy, new_working_copy
 
 __all__ = [
     "FORMS_MAX",
+    "NO_WORLD",
     "PACKED_DISTRIBUTIONS",
     "STATE_MAX",
     "VARIABLE_LOCK",
     "LiveWorld",
     "Model",
     "OnDrop",
+    "OpaqueCodec",
     "ReaderCaches",
     "SavedWorld",
     "SharingWarnings",
@@ -140,7 +144,9 @@ __all__ = [
     "new_codec",
     "new_observer",
     "new_working_copy",
+    "seal",
     "show_clock",
+    "unseal_untrusted",
     "using_clock",
     "value_codec",
 ]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import re
+import runpy
 import sys
 
 import psutil
@@ -15,8 +16,10 @@ import psutil
 from failover.node.hosting import watchdog
 
 WATCHDOG_ARGUMENT = "--failover-watchdog"
+SERVER_ARGUMENT = "--failover-server"
+"""Makes a packaged game run the module in the next argument, for `share_hosting(..., server=...)`."""
 PACKED_MARKER = "failover_packed"
-"""An attribute of `sys` in programs from `failover pack`, which handle `WATCHDOG_ARGUMENT` on startup."""
+"""An attribute of `sys` in programs from `failover pack`, which handle both arguments on startup."""
 _INTERPRETER_NAME = re.compile(r"(python|pypy)[0-9.]*[dtw]?(_d)?(\.exe)?", re.IGNORECASE)
 
 _has_freeze_support = False
@@ -29,7 +32,8 @@ def freeze_support() -> None:
 
     Fast crash detection (the exit notice) relies on a helper process, the watchdog. A packaged game has no
     separate Python interpreter, so the library starts the game's own executable as the watchdog. In the watchdog
-    process, this function never returns. In every other process it returns at once.
+    process, this function never returns. The same goes for the process of a server script (see `share_hosting`).
+    In every other process it returns at once.
 
     Without this call, a packaged game has no watchdog, and a crashed host is replaced only after the usual
     timeout. A game that is built with `failover pack` does not need the call.
@@ -37,18 +41,32 @@ def freeze_support() -> None:
     global _has_freeze_support  # noqa: PLW0603  # a fact about the whole process
     if sys.argv[1:] == [WATCHDOG_ARGUMENT]:
         watchdog.main()
+    if sys.argv[1:2] == [SERVER_ARGUMENT]:
+        module = sys.argv[2]
+        del sys.argv[1:]
+        runpy.run_module(module, run_name="__main__", alter_sys=True)
+        sys.exit()
     _has_freeze_support = True
+
+
+def is_packed() -> bool:
+    """Return whether the game was packaged with PyInstaller or a similar tool, or compiled with Nuitka."""
+    return bool(getattr(sys, "frozen", False)) or "__compiled__" in globals()
+
+
+def packed_executable() -> str | None:
+    """Return a packaged game's executable, or None if that would ignore our arguments and start the game again."""
+    if getattr(sys, "frozen", False):
+        return sys.executable if _has_freeze_support or hasattr(sys, PACKED_MARKER) else None
+    # Under Nuitka, sys.executable names an interpreter that is not shipped with the game.
+    return psutil.Process().exe() if _has_freeze_support else None
 
 
 def watchdog_command() -> list[str] | None:
     """Return the command line that starts the watchdog process, or None if there is no safe way to start it."""
-    if getattr(sys, "frozen", False):
-        is_prepared = _has_freeze_support or hasattr(sys, PACKED_MARKER)
-        return [sys.executable, WATCHDOG_ARGUMENT] if is_prepared else None
-    # The game was compiled with Nuitka, where sys.executable names an interpreter that is not shipped with the
-    # game.
-    if "__compiled__" in globals():
-        return [psutil.Process().exe(), WATCHDOG_ARGUMENT] if _has_freeze_support else None
+    if is_packed():
+        packed = packed_executable()
+        return None if packed is None else [packed, WATCHDOG_ARGUMENT]
     executable = sys.executable or ""
     if sys.platform == "win32":
         # Use the base interpreter. In a virtual environment, python.exe is only a launcher that starts the

@@ -161,6 +161,8 @@ class Referee:
                     return False
                 draft.room = replace(draft.schema.with_state(draft.room, command.state), phase="playing", match=1)
                 return True
+            case commands.SetServer():
+                draft.room = replace(draft.room, server_id=command.server_id, server_failure=command.failure)
             case _:
                 assert_never(command)
         return None

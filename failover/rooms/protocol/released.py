@@ -75,6 +75,9 @@ FIELDS = (
     # A host that streams locks older libraries out, and any other clears the branch before they can host again.
     Field("branch", "0.5.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
     Field("input_revision", "0.5.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
+    # Only a game with a server script sets these, and no older library can read its world.
+    Field("server_id", "0.6.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
+    Field("server_failure", "0.6.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
 )
 """The extras are encoded in this order, so add new rows at the end."""
 

@@ -159,6 +159,10 @@ class RoomState:
     """Identifies the line of streamed states to which this one belongs, if the host streams; see `streamed`."""
     input_revision: int = 0
     """The last streamed tick that changed `inputs`. Those can return to their old values within one change."""
+    server_id: bytes = b""
+    """Identifies the run of a server script that has last loaded the world, unless that has failed."""
+    server_failure: str = ""
+    """Why the previous run failed, for as long as the players should see that."""
 
     @property
     def stage(self) -> int:

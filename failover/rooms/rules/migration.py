@@ -16,6 +16,7 @@ from failover.rooms.rules.saved_types import saved_lobby_layout
 from failover.rooms.rules.schema import Schema
 from failover.worlds import (
     OnDrop,
+    OpaqueCodec,
     StaticCache,
     Unreadable,
     World,
@@ -137,6 +138,7 @@ def check_readable(
         raise WrongVersion(f"{versions} Update the game.")
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
+    _check_server_kind(schema, room)
     check_contents(schema, room, allows_older=allows_older, is_from_peer=is_from_peer)
     try:
         _calls(schema, room).check()
@@ -171,6 +173,23 @@ def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None =
         return schema.load_world(room, cache=cache)
     except Mismatch as error:
         raise _differs_from_host(error) from error
+
+
+def _check_server_kind(schema: Schema, room: RoomState) -> None:
+    """A game with a server script and one without it share their id, so that a new version keeps its saves."""
+    had_script = room.shape == OpaqueCodec.shape
+    has_script = isinstance(schema.codec, OpaqueCodec)
+    if had_script and not has_script:
+        raise WrongVersion(
+            "This game was played with a release that passes `server` to share_hosting, which this one does not. "
+            "Install that release. The saved game is unchanged."
+        )
+    if has_script and not had_script and room.version == schema.game.version:
+        raise WrongVersion(
+            "This game was played with a release that does not pass `server` to share_hosting. Install the same "
+            f"release as the other players, or if you have just added `server`, set version={room.version + 1}. "
+            "The saved game is unchanged."
+        )
 
 
 def _check_pygame(room: RoomState) -> None:

@@ -19,6 +19,7 @@ from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, P
 from failover.rooms.rules.model import model_of, saved_world
 from failover.rooms.rules.saved_types import saved_lobby_layout
 from failover.worlds import (
+    OpaqueCodec,
     SavedWorld,
     SharingWarnings,
     StaticCache,
@@ -161,11 +162,13 @@ class Schema:
         *,
         is_strict: bool = False,
         has_own_server: bool = False,
+        has_script: bool = False,
     ) -> None:
         _check_attributes(kind)
         self._is_legacy = is_legacy
         self.game = kind()
-        self.codec = new_codec(model_of(kind, is_live=has_own_server), is_test=is_strict, is_legacy=is_legacy)
+        model = model_of(kind, is_live=has_own_server)
+        self.codec = OpaqueCodec(model) if has_script else new_codec(model, is_test=is_strict, is_legacy=is_legacy)
         self.observer = new_observer(self.codec)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")

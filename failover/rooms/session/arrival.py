@@ -14,7 +14,7 @@ from typing import NamedTuple
 import trio
 
 import failover
-from failover import BadTicket, Member, NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse
+from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
 from failover.encoding.displayed_text import displayed_name
 from failover.node.recovery.game_search import renew_ticket
 from failover.rooms import codes, saved
@@ -72,7 +72,7 @@ class Arrival:
         if not room.path.exists():
             raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
         if saved.archive_of(room) is not None:  # one that cannot be resumed must stay an archive
-            check_saved(self._options.schema, room.path)
+            await self._check_saved(room.path)
         path = saved.unarchived(self._game, room)
         summary = saved.read_summary(path) or Summary(self._game.version, room.name)
         return await self._open_saved(path, summary, None)
@@ -186,7 +186,7 @@ class Arrival:
             )
         self._link.name = displayed_name(summary.name)
         try:
-            check_saved(self._options.schema, path, ticket, self._options.runtime.storage_at(path))
+            await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(
@@ -199,6 +199,13 @@ class Arrival:
         saved.set_hidden(path, False)
         # The typed code is not recorded, because its game may yet turn this key away.
         return Opened(member, self._new_slot(path, summary, ticket), was_saved=True, ticket=ticket)
+
+    async def _check_saved(
+        self, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
+    ) -> None:
+        world = check_saved(self._options.schema, path, ticket, storage)
+        if world is not None and self._options.own_server is not None:
+            await self._options.own_server.check_saved(world)
 
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = summary.with_keys(codes.key_of(ticket or ""))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any, Protocol
@@ -16,6 +17,7 @@ from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session.log_filter import filtering_disk_callbacks
 from failover.rooms.session.runtime import Runtime
+from failover.worlds import SavedWorld
 
 DIGEST_EVERY = 16
 BLOCKED_MAX_S = 30.0
@@ -29,6 +31,12 @@ _NETWORK_OPTIONS = {*inspect.signature(failover.open_member).parameters, *_GATEW
 
 class OwnServer(Protocol):
     """The calls with which a session runs `failover.hosting`. All are made in the member's trio loop."""
+
+    def opened(self, options: RoomOptions) -> AbstractAsyncContextManager[None]:
+        """Return a block that surrounds the whole session."""
+
+    async def check_saved(self, saved: SavedWorld) -> None:
+        """Raise WrongVersion if the server could not load the world of a saved room that is about to open."""
 
     def attach(self, member: failover.Member[RoomView], link: Link, options: RoomOptions) -> None:
         """Switch to a newly opened member, before `run` and before any of its events."""

@@ -12,20 +12,25 @@ from failover.rooms import saved
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.versions import CHANGES_VERSION
 from failover.rooms.rules.migration import check_readable
+from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Schema
+from failover.worlds import SavedWorld
 
 log = player_logger()
 
 
 def check_saved(
     schema: Schema, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
-) -> None:
-    """Raise WrongVersion if the rules cannot continue a saved room. A room that the ticket is not for passes."""
+) -> SavedWorld | None:
+    """Raise WrongVersion if the rules cannot continue a saved room, and otherwise return its world, if it has one.
+
+    A room that the ticket is not for passes.
+    """
     machine = RoomMachine(schema, on_bug=lambda name, error: None)
     machine.oldest_version = 1
     version = replay_storage(machine, storage or path, ticket) if path.exists() else None
     if version is None:
-        return
+        return None
     is_replayed = machine.room.is_legacy and (version < CHANGES_VERSION or machine.room.match > 0)
     if is_replayed:
         if version >= CHANGES_VERSION:  # the members have agreed on protocol 2, but not yet converted the room
@@ -41,6 +46,7 @@ def check_saved(
     check_readable(schema, machine.room, allows_older=True, is_from_peer=is_from_peer)
     if is_replayed:
         _back_up(path, machine.legacy.rejections)
+    return saved_world(machine.room, is_from_peer=is_from_peer) if machine.room.match else None
 
 
 def _unplayable(problem: str) -> WrongVersion:
