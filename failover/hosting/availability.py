@@ -50,11 +50,12 @@ class Availability:
         self._resignation = ""
         self._since_resignation_s = AVOID_S
         self._published = b""
+        self._final_problem = ""
 
     @property
     def is_last_choice(self) -> bool:
         """Whether any other program would be a better host."""
-        return self._is_stalled or self._since_resignation_s < AVOID_S
+        return self._is_stalled or self._since_resignation_s < AVOID_S or bool(self._final_problem)
 
     @property
     def _is_stalled(self) -> bool:
@@ -67,14 +68,18 @@ class Availability:
         self._since_resignation_s = 0.0
         self._publish(link)
 
-    def step(self, member: Member[RoomView], link: Link) -> None:
-        """Check whether the program has polled, and publish the result."""
+    def give_up(self, reason: str) -> None:
+        """Record that the program will never serve. It then keeps the role only while no other one may serve."""
+        self._final_problem = reason
+
+    def step(self, member: Member[RoomView], link: Link, polls: int) -> None:
+        """Check whether the count of the program's polls has changed, and publish the result."""
         self._since_resignation_s += STEP_S
-        if link.notifier.polls == self._polls:
+        if polls == self._polls:
             self._idle_s += STEP_S
             link.notifier.notify()  # a program that is waiting for events polls again, unless its loop is blocked
         else:
-            self._polls = link.notifier.polls
+            self._polls = polls
             self._previous_idle_s = self._idle_s
             self._idle_s = 0.0
             if self._has_lost_role:  # a server that is slow to start would otherwise never get to run anywhere
@@ -102,11 +107,13 @@ class Availability:
         # A learner must be promoted first, which happens only under a leader that stays for a while.
         if self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
             return
-        if not await _hand_over(member, _others_with(member, link, _WILLING)):
+        if not await _hand_over(member, _others_with(member, link, _WILLING)) and not self._final_problem:
             MemberInternals(member).resign()  # another attempt needs a new epoch
 
     def _publish(self, link: Link) -> None:
-        if self._is_stalled:
+        if self._final_problem:
+            self._published = self._final_problem.encode(errors="replace")[:PROBLEM_SIZE_MAX]
+        elif self._is_stalled:
             self._published = _NOT_POLLING.encode()
         elif self._resigned is not None and self._resigned.host.is_running():
             self._published = self._resignation.encode(errors="replace")[:PROBLEM_SIZE_MAX]

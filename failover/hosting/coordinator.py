@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from typing import NoReturn
 
 import trio
@@ -24,6 +24,7 @@ from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session.options import RoomOptions
+from failover.worlds import SavedWorld
 
 log = player_logger()
 
@@ -69,6 +70,13 @@ class Coordinator:
         period.stop(StopReason.HANDED_OVER.value)
         self.link.notifier.run_soon(report)
 
+    def opened(self, options: RoomOptions) -> AbstractAsyncContextManager[None]:
+        """See `OwnServer`."""
+        return nullcontext()
+
+    async def check_saved(self, saved: SavedWorld) -> None:
+        """See `OwnServer`. The room has the game's classes, and has already checked the world."""
+
     def attach(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
         """See `OwnServer`."""
         self._member = member
@@ -93,11 +101,7 @@ class Coordinator:
             nursery.start_soon(self.locator.watch_networks)
             while True:
                 await trio.sleep(STEP_S)
-                self.availability.step(self._member, self.link)
-                if self._cannot_save(self.link.id):
-                    self.link.live.report_failing_saves()
-                self._publish()
-                self._role_changed.notify()
+                self._step()
 
     async def serve(self, link: Link, host: Host[RoomView], proposer: CommandRunner) -> None:
         """See `OwnServer`."""
@@ -110,6 +114,7 @@ class Coordinator:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(period.commit_saves, proposer)
                 nursery.start_soon(self._stop_if_stalled, period)
+                self._start_period(nursery, period, proposer)
                 await self._review_role(period)
         finally:
             with trio.CancelScope(shield=True), trio.move_on_after(SERVER_STOP_S):
@@ -135,6 +140,20 @@ class Coordinator:
         period.end(StopReason.CLOSED.value)
         if period.has_failed_saves:
             log.warning("closed before the last save was confirmed; the game may continue from an earlier one")
+
+    def _step(self) -> None:
+        self.availability.step(self._member, self.link, self._count_activity())
+        if self._cannot_save(self.link.id):
+            self.link.live.report_failing_saves()
+        self._publish()
+        self._role_changed.notify()
+
+    def _count_activity(self) -> int:
+        """Return a number that keeps changing while this computer is able to serve."""
+        return self.link.notifier.polls
+
+    def _start_period(self, nursery: trio.Nursery, period: Period, proposer: CommandRunner) -> None:
+        """Start any further tasks for a period as host. Here, the program starts its server by itself."""
 
     async def _prepare_handover(self, successor: Player) -> None:
         if not is_polling(successor.id, self.link):

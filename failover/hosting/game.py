@@ -7,6 +7,7 @@ from typing import Any
 from failover import UsageError
 from failover.rooms.game import Game, GameContext
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
+from failover.worlds import is_entry
 
 ID_SUFFIX = "+hosting"
 """Keeps the players and saves of an ordinary room with the same id apart, because its rules would run on them."""
@@ -29,3 +30,11 @@ def game_class(game_id: str, **attributes: object) -> type[Game[Any]]:
         )
     attributes |= {"id": checked_application_id(game_id) + ID_SUFFIX, "__module__": "__main__"}
     return type("share_hosting", (_HostedGame,), attributes)
+
+
+def check_world_arguments(state_types: object, migrate: object) -> None:
+    """Raise UsageError unless these arguments have the right types."""
+    if not isinstance(state_types, list | tuple) or (state_types and not any(map(is_entry, state_types))):
+        raise UsageError(f"state_types must be a list of modules and classes, as in [model], got {state_types!r}")
+    if migrate is not None and not callable(migrate):
+        raise UsageError(f"migrate must be a function, got {migrate!r}")

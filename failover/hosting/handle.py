@@ -70,6 +70,9 @@ class Hosting:
 
     Call `poll`, `load` and `resign` in one thread. Any thread may call the other methods. Only `close`, `leave`,
     and `poll` with a timeout wait for the network.
+
+    With `server`, the script loads and saves, so `load`, `save` and `resign` do not apply, and there is no
+    `BecomeHost` or `StopHost`. `HostChanged` then means that a server can be reached, which may be a new one.
     """
 
     def __init__(self, room: Room[Any], coordinator: Coordinator, store: LiveWorld) -> None:
@@ -196,6 +199,15 @@ class Hosting:
         return self._room.hand_over(player)
 
     @property
+    def address(self) -> tuple[str, int]:
+        """With `server`, the loopback address at which the client reaches the current server, by TCP or UDP.
+
+        It stays the same while the game is open. A connection belongs to one server, so reconnect when it closes.
+        After a few seconds without a server, connections are closed at once, and `prompt` explains why.
+        """
+        raise UsageError('only share_hosting(..., server="server.py") has an address; otherwise, use host_address')
+
+    @property
     def host_name(self) -> str:
         """The name of the player whose computer is the host, or "" while the game is connecting or paused."""
         return self._room.host_name
@@ -233,7 +245,8 @@ class Hosting:
     def prompt(self) -> Prompt[Reply[None]] | None:
         """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`.
 
-        While the host's saves are failing, it holds a warning that is not urgent.
+        It can hold a warning that is not urgent: that the host's saves are failing, or with `server`, that the
+        previous server has failed, or that the connection is too slow for the game.
         """
         self._is_prompt_used = True
         if self._room.is_closed:
@@ -241,15 +254,15 @@ class Hosting:
         if self._is_closed:  # under trio, the room closes a moment later
             return None
         prompt = self._room.prompt
-        problem = self._problem
+        problem = self._shown_problem()
         if problem is not None and (prompt is None or not prompt.is_urgent):
             return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
-        host = self._coordinator.unsaved_host
-        if host is None or (prompt is not None and prompt.is_urgent):
+        warning = self._warning()
+        if not warning or (prompt is not None and prompt.is_urgent):
             return prompt
         if prompt is None:
-            return Prompt(_unsaved_warning(host), (), seconds_left=None, is_urgent=False)
-        return replace(prompt, text=f"{_unsaved_warning(host)} {prompt.text}")
+            return Prompt(warning, (), seconds_left=None, is_urgent=False)
+        return replace(prompt, text=f"{warning} {prompt.text}")
 
     @property
     def name(self) -> str:
@@ -306,6 +319,13 @@ class Hosting:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _shown_problem(self) -> HostUnavailable | None:
+        return self._problem
+
+    def _warning(self) -> str:
+        host = self._coordinator.unsaved_host
+        return "" if host is None else _unsaved_warning(host)
+
     def _save(self, world: object, epoch: Epoch) -> Reply[None]:
         if not isinstance(epoch, Epoch):
             raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
@@ -344,6 +364,9 @@ class Hosting:
         if self._is_closed:
             self._problem = None
             return [*self._stop_serving(), *notices]
+        return [*self._follow_role(), *notices]
+
+    def _follow_role(self) -> list[HostingEvent]:
         self._check_lease()
         events: list[HostingEvent] = []
         period = self._coordinator.period
@@ -353,8 +376,8 @@ class Hosting:
                 self._period = self._coordinator.served = period
                 # `HostChanged` waits for the next poll. If the port is taken and the program resigns, its client
                 # must not connect to the other program that listens there.
-                return [*events, BecomeHost(period.epoch), *notices]
-        return [*events, *self._follow_host(), *notices]
+                return [*events, BecomeHost(period.epoch)]
+        return [*events, *self._follow_host()]
 
     def _check_lease(self) -> None:
         """Stop the server even if one of the program's callbacks is blocking the room's thread."""

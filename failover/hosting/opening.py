@@ -5,20 +5,26 @@ from __future__ import annotations
 import functools
 import inspect
 import math
+import os
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any
 
 from failover import UsageError
+from failover.hosting.carrier.origins import checked_origins
 from failover.hosting.coordinator import Coordinator
-from failover.hosting.game import game_class
+from failover.hosting.game import check_world_arguments, game_class
 from failover.hosting.handle import Hosting
+from failover.hosting.script.command import find_command
+from failover.hosting.script.supervisor import Supervisor
+from failover.hosting.script_handle import ScriptHosting
 from failover.rooms import Room, SavedRoom, saved_rooms, tryout
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema
 from failover.rooms.session.options import RoomOptions
-from failover.worlds import LiveWorld, is_entry
+from failover.worlds import LiveWorld, new_codec, new_observer
+from failover.worlds.declarations import RoomClock
 
 LOWEST_FITNESS = 1
 
@@ -30,6 +36,8 @@ def share_hosting(
     *,
     name: str = "Player",
     code: str | SavedRoom | None = None,
+    server: str | os.PathLike[str] | None = None,
+    origins: Sequence[str] = (),
     state_types: Sequence[object] = (),
     version: int = 1,
     migrate: Callable[[Any, int], Any] | None = None,
@@ -48,7 +56,14 @@ def share_hosting(
         name: The player's name. With the same name and code, a player returns with the same `player_id`.
         code: Another player's `code` or `ticket`, an item of `saved_games`, or None to create a game.
             An empty string raises `BadTicket`, so pass `typed or None` if that should create one.
-        state_types: The modules and classes of which the world consists; see `Game.state_types`.
+        server: A script beside the main one, such as "server.py", or the name of a module. The library runs it on
+            the host, and carries the traffic between `Hosting.address` and it. The script calls `attach`, which
+            then takes `state_types` and `migrate`. The call returns once a client can connect, or `prompt`
+            explains why not. Raise `version` when you add this to a released game.
+        origins: With `server`, the web pages that may connect to `Hosting.address`, as in
+            ["https://example.org"]. Pages from this computer's loopback addresses always may.
+        state_types: The modules and classes of which the world consists; see `Game.state_types`. With `server`,
+            only `room_clock` applies here, for a client that reads the clock.
         version: Increase this when the world or your protocol changes. Only equal versions can play together.
         migrate: Receives a world that an earlier version has saved, and that version. It returns the new world.
         max_players: How many players the game holds, including those who have closed it. The limit is 28.
@@ -58,6 +73,7 @@ def share_hosting(
             scale, because a change of less than 16 points is ignored.
         poll_timeout_s: After this long without a poll, the host role moves to a program that does poll. The time
             doubles whenever that has happened, so that a server that is slow to start still gets to run.
+            With `server`, it limits a freeze of the script's process instead.
         options: Network options as for `create_room`, such as `relay`, `bind`, `port` and `settings`. They apply
             to the library's own UDP socket.
     """
@@ -65,6 +81,8 @@ def share_hosting(
         game_id,
         name=name,
         code=code,
+        server=server,
+        origins=origins,
         state_types=state_types,
         version=version,
         migrate=migrate,
@@ -74,7 +92,13 @@ def share_hosting(
         poll_timeout_s=poll_timeout_s,
         options=options,
     )
-    return _handle_for(open_in_thread(wanted), wanted)
+    hosting = _handle_for(open_in_thread(wanted), wanted)
+    if isinstance(wanted.own_server, Supervisor):
+        with ExitStack() as on_interrupt:
+            on_interrupt.enter_context(hosting)
+            wanted.own_server.settled.result()
+            on_interrupt.pop_all()
+    return hosting
 
 
 @asynccontextmanager
@@ -85,6 +109,8 @@ async def open_hosting(game_id: str, **options: Any) -> AsyncIterator[Hosting]:
     wanted = _room_options(**call.arguments)
     async with open_async(wanted) as room:
         hosting = _handle_for(room, wanted)  # `room_clock` holds only a weak reference to it
+        if isinstance(wanted.own_server, Supervisor):
+            await wanted.own_server.settled
         yield hosting
 
 
@@ -98,6 +124,8 @@ def _room_options(
     *,
     name: str,
     code: str | SavedRoom | None,
+    server: object,
+    origins: object,
     state_types: Sequence[object],
     migrate: Callable[[Any, int], Any] | None,
     fitness: Callable[[], int | None] | None,
@@ -106,11 +134,9 @@ def _room_options(
     options: dict[str, Any],
     **attributes: object,
 ) -> RoomOptions:
-    if not isinstance(state_types, list | tuple) or (state_types and not any(map(is_entry, state_types))):
-        raise UsageError(f"state_types must be a list of modules and classes, as in [model], got {state_types!r}")
-    for label, function in (("migrate", migrate), ("fitness", fitness)):
-        if function is not None and not callable(function):
-            raise UsageError(f"{label} must be a function, got {function!r}")
+    check_world_arguments(state_types, migrate)
+    if fitness is not None and not callable(fitness):
+        raise UsageError(f"fitness must be a function, got {fitness!r}")
     if not isinstance(poll_timeout_s, int | float) or not poll_timeout_s >= 1:
         raise UsageError(f"poll_timeout_s must be a number of seconds, 1 or more, got {poll_timeout_s!r}")
     if type(max_players) is not int or not 1 <= max_players <= PEOPLE_MAX:
@@ -118,8 +144,17 @@ def _room_options(
     if migrate is not None:
         attributes["migrate"] = staticmethod(migrate)
     game = game_class(game_id, state_types=state_types, max_players=max_players, **attributes)
-    schema = Schema(game, has_own_server=True)
-    coordinator = Coordinator(math.inf if tryout.is_active() else poll_timeout_s)  # for breakpoints
+    schema = Schema(game, has_own_server=True, has_script=server is not None)
+    if tryout.is_active():
+        poll_timeout_s = math.inf  # for breakpoints
+    if server is None:
+        if origins:
+            raise UsageError("origins applies only together with server; your own sockets must check the Origin")
+        coordinator = Coordinator(poll_timeout_s)
+    else:
+        if migrate is not None or not all(isinstance(each, RoomClock) for each in state_types):
+            raise UsageError("with server=..., pass state_types and migrate to attach() in the server's script")
+        coordinator = Supervisor(find_command(server), checked_origins(origins), poll_timeout_s)
 
     def rate_fitness() -> int | None:
         if coordinator.availability.is_last_choice:
@@ -132,5 +167,8 @@ def _room_options(
 
 
 def _handle_for(room: Room[Any], options: RoomOptions) -> Hosting:
+    if isinstance(options.own_server, Supervisor):
+        codec = new_codec(options.schema.codec.model)
+        return ScriptHosting(room, options.own_server, LiveWorld(codec, new_observer(codec)))
     assert isinstance(options.own_server, Coordinator)
     return Hosting(room, options.own_server, LiveWorld(options.schema.codec, options.schema.observer))

@@ -8,19 +8,17 @@ One save is in flight at a time, and at most one waits behind it, so a slow link
 
 from __future__ import annotations
 
-import itertools
 import math
 import threading
 from collections.abc import Callable, Sequence
-from concurrent.futures import Future
 from contextlib import ExitStack, suppress
 from functools import partial
 from typing import NoReturn
-from weakref import WeakValueDictionary
 
 import trio
 
-from failover import Host, MemberId, NotHost, OutcomeUnknown, UsageError
+from failover import Host, MemberId, NotHost, OutcomeUnknown
+from failover.hosting.replies import Batch, SaveReply
 from failover.node.member_internals import HostInternals
 from failover.node.recovery.stall_watch import STALLED_S, Delivery
 from failover.node.runtime.signals import Signal
@@ -29,7 +27,6 @@ from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import Save
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import CALLBACK_WORKER, Reply, trio_caller
-from failover.rooms.threads.worker import Worker
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
@@ -43,59 +40,6 @@ def refused_save() -> Reply[None]:
     reply: Reply[None] = Reply()
     reply.set_exception(NotHost(NO_EFFECT))
     return reply
-
-
-class _Batch:
-    """The saves that one commit confirms, because each has replaced the one before.
-
-    Most servers drop their replies, and keep saving while a commit is slow. A reply is therefore held weakly
-    unless it has a callback. One shared reply would not do, because programs use replies as keys.
-    """
-
-    def __init__(self) -> None:
-        self._numbers = itertools.count()
-        self._replies: WeakValueDictionary[int, Reply[None]] = WeakValueDictionary()
-        self.with_callbacks: list[Reply[None]] = []
-
-    def add(self, reply: Reply[None]) -> None:
-        """Add the reply to a later save. The caller holds the period's lock."""
-        self._replies[next(self._numbers)] = reply
-
-    def take_replies(self) -> list[Reply[None]]:
-        """Return the replies that the program can still observe, in order. No more may be added."""
-        replies = list(self._replies.values())
-        self.with_callbacks.clear()
-        return replies
-
-
-class _SaveReply(Reply[None]):
-    """Reports that the program is waiting for it. `result` and `await` call these methods too."""
-
-    def __init__(
-        self, batch: _Batch, on_wait: Callable[[_Batch], None], committing_thread: int, worker: Worker | None
-    ) -> None:
-        super().__init__(worker=worker)
-        self._batch = batch
-        self._committing_thread = committing_thread
-        self._on_wait = on_wait
-
-    def done(self) -> bool:
-        if not super().done():
-            self._on_wait(self._batch)
-        return super().done()
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        if not self.done() and timeout != 0 and threading.get_ident() == self._committing_thread:
-            raise UsageError(
-                "waiting for this save would block the thread that commits it; "
-                "use `await reply` or add_done_callback"
-            )
-        return super().exception(timeout)
-
-    def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
-        if not self.done():
-            self._batch.with_callbacks.append(self)
-        super().add_done_callback(fn)
 
 
 class Period:
@@ -119,9 +63,9 @@ class Period:
         self._callback_worker = CALLBACK_WORKER.get()
         self._changed = Signal()
         self._lock = threading.Lock()
-        self._waiting: _Batch | None = None
+        self._waiting: Batch | None = None
         """The saves that are confirmed when `world` is committed."""
-        self._in_flight: _Batch | None = None
+        self._in_flight: Batch | None = None
         self._sent_after_index = 0
         """The applied index when the save in flight was proposed."""
         self._is_urgent = False
@@ -138,12 +82,12 @@ class Period:
                 if self._in_flight:
                     return self._new_reply(self._in_flight)
                 if self.host.is_running():  # the lease proves that no other host has saved anything newer
-                    reply = self._new_reply(_Batch())
+                    reply = self._new_reply(Batch())
                     reply.set_result(None)
                     return reply
             self.world = world
             is_first = self._waiting is None
-            self._waiting = self._waiting or _Batch()
+            self._waiting = self._waiting or Batch()
             reply = self._new_reply(self._waiting)
         if is_first:
             self._run_soon(self._changed.notify)
@@ -168,12 +112,12 @@ class Period:
         calls += [partial(each.set_exception, NotHost(NO_EFFECT)) for each in _take_replies(waiting)]
         _call_all(calls)
 
-    def _new_reply(self, batch: _Batch) -> Reply[None]:
-        reply = _SaveReply(batch, self._hurry, self._thread, self._callback_worker)
+    def _new_reply(self, batch: Batch) -> Reply[None]:
+        reply = SaveReply(batch, self._hurry, self._thread, self._callback_worker)
         batch.add(reply)
         return reply
 
-    def _hurry(self, batch: _Batch) -> None:
+    def _hurry(self, batch: Batch) -> None:
         with self._lock:
             if self._is_urgent or batch is not self._waiting:
                 return
@@ -251,7 +195,7 @@ class Period:
         _call_all([partial(each.set_result, None) for each in _take_replies(confirmed)])
 
 
-def _take_replies(batch: _Batch | None) -> list[Reply[None]]:
+def _take_replies(batch: Batch | None) -> list[Reply[None]]:
     return [] if batch is None else batch.take_replies()
 
 

@@ -100,6 +100,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # A game's own `Random` is only stored, and the limit on loading a state concerns real processor time.
 # A simulated room has no thread of its own, so the waits between real threads use real time.
 # The warning about a slow loop compares real processor times, and the checks of `failover try` limit their own.
+# A server script's process has no member, and the owner of a local socket is a fact about the real system.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -121,6 +122,9 @@ KNOW_THE_WORLD = {
         "worlds/graph/deadline",
         "worlds/catalog/foreign",
         "rooms/saved",
+        "hosting/carrier/callers",
+        "hosting/script/attachment",
+        "hosting/script/saves",
         "service/command_supervisor",
         "net/sockets",
         "net/interfaces",

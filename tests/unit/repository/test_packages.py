@@ -23,10 +23,16 @@ ORDERS = {
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
     "failover.worlds": "failures annotated notices declarations format catalog model constants graph advice"
-    " environment static codec annotated_codec graph_codec observer working_copy live_world checks __init__",
+    " environment static codec annotated_codec graph_codec opaque_codec observer working_copy live_world checks"
+    " __init__",
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests saved session tryout opening local __init__",
-    "failover.hosting": "game period addresses locator availability coordinator handle opening __init__",
+    "failover.hosting": "game replies period addresses locator availability coordinator carrier script handle"
+    " script_handle opening __init__",
+    "failover.hosting.carrier": "packets outbox channel loopback pipe tunnel callers origins client_end ports"
+    " server_end __init__",
+    "failover.hosting.script": "messages saves crashes attachment command containment process server dialer"
+    " supervisor __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

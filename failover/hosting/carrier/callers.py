@@ -1,0 +1,82 @@
+"""Finds out whether a local socket belongs to this user. Any other user of the computer could play as this player.
+
+Linux reports a socket's user through `sock_diag(7)`, and Windows its process. macOS reports other processes'
+sockets only to root, so every caller is allowed there.
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+import struct
+import sys
+from contextlib import suppress
+
+import psutil
+
+Endpoint = tuple[str, int]
+
+_NETLINK_SOCK_DIAG = 4
+_SOCK_DIAG_BY_FAMILY = 20
+_NLM_F_REQUEST = 1
+_TCP_LISTEN = 10
+_ALL = 0xFFFF_FFFF
+_REQUEST = struct.Struct("=IHH8x BB2xI 2s2s16s16s4xII")  # nlmsghdr, inet_diag_req_v2, inet_diag_sockid
+_RESPONSE = struct.Struct("=4xH10x xB2x 48x 12xII")  # type; state; uid, inode
+_ORDINARY_UID_MIN = 1000
+
+
+def is_same_user(caller: Endpoint, called: Endpoint, protocol: int) -> bool:
+    """Return False if the socket at `caller` may belong to another user, other than root."""
+    if sys.platform == "win32":
+        return _is_own_on_windows(caller, protocol)
+    if sys.platform != "linux":
+        return True
+    uid = _find_uid(caller, called, protocol)
+    if uid is not None:
+        return uid in (0, os.geteuid())
+    is_supported = _find_uid(called, caller, protocol) is not None
+    # A socket that was closed right after sending has no user anymore. Some clients do that for each message.
+    return not is_supported or not _has_other_users()
+
+
+if sys.platform == "linux":
+
+    def _find_uid(local: Endpoint, remote: Endpoint, protocol: int) -> int | None:
+        source, target = (remote, local) if protocol == socket.IPPROTO_UDP else (local, remote)  # a kernel quirk
+        ports = [port.to_bytes(2) for _, port in (source, target)]
+        ips = [socket.inet_aton(ip) for ip, _ in (source, target)]
+        header = _REQUEST.size, _SOCK_DIAG_BY_FAMILY, _NLM_F_REQUEST
+        request = _REQUEST.pack(*header, socket.AF_INET, protocol, _ALL, *ports, *ips, _ALL, _ALL)
+        with (
+            suppress(OSError, struct.error),
+            socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
+        ):
+            kernel.send(request)
+            kind, state, uid, inode = _RESPONSE.unpack_from(kernel.recv(4096, socket.MSG_DONTWAIT))
+            if kind == _SOCK_DIAG_BY_FAMILY and inode and state != _TCP_LISTEN:
+                return int(uid)
+        return None
+
+    def _has_other_users() -> bool:
+        for process in psutil.process_iter():
+            with suppress(psutil.Error):
+                uid = process.uids().real
+                if uid >= _ORDINARY_UID_MIN and uid != os.geteuid():
+                    return True
+        return False
+
+
+def _is_own_on_windows(caller: Endpoint, protocol: int) -> bool:
+    try:
+        connections = psutil.net_connections("tcp" if protocol == socket.IPPROTO_TCP else "udp")
+    except (OSError, psutil.Error):
+        return True
+    pids = {each.pid for each in connections if each.laddr and each.laddr.port == caller[1] and each.pid}
+    if not pids or os.getpid() in pids:
+        return True
+    for pid in pids:
+        with suppress(OSError, psutil.Error):  # another user's process cannot be inspected
+            if psutil.Process(pid).username() == psutil.Process().username():
+                return True
+    return False

@@ -1,0 +1,61 @@
+"""Opens the local sockets of a carried game."""
+
+from __future__ import annotations
+
+import socket
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass
+
+from failover.hosting.addresses import LOOPBACK
+
+LISTENING_PORTS = range(20_000, 32_000)
+"""These are below the ports that systems assign to outgoing connections, and no browser blocks them."""
+ATTEMPTS_MAX = 200
+UDP_BUFFER_SIZE = 256_000
+"""With its default buffer, macOS refuses a datagram above 9,216 bytes."""
+
+
+@dataclass(frozen=True)
+class PortPair:
+    """A TCP and a UDP socket with the same port. Neither blocks."""
+
+    port: int
+    tcp: socket.socket
+    udp: socket.socket
+
+    def close(self) -> None:
+        """Release the port."""
+        self.tcp.close()
+        self.udp.close()
+
+
+def bind_pair(port: int) -> PortPair:
+    """Bind a loopback port for both protocols, or raise OSError."""
+    with ExitStack() as stack:
+        tcp = stack.enter_context(socket.socket())
+        udp = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        for each in (tcp, udp):
+            if sys.platform == "win32":
+                each.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
+            each.bind((LOOPBACK, port))
+            each.setblocking(False)
+        for option in (socket.SO_SNDBUF, socket.SO_RCVBUF):
+            udp.setsockopt(socket.SOL_SOCKET, option, UDP_BUFFER_SIZE)
+        stack.pop_all()
+    return PortPair(port, tcp, udp)
+
+
+def bind_random_pair(
+    entropy: Callable[[int], bytes],
+    ports: range = LISTENING_PORTS,
+    is_allowed: Callable[[int], bool] = lambda port: True,
+) -> PortPair:
+    """Bind a free port in a range, or raise OSError."""
+    for _ in range(ATTEMPTS_MAX):
+        port = ports[int.from_bytes(entropy(4)) % len(ports)]
+        if is_allowed(port):
+            with suppress(OSError):
+                return bind_pair(port)
+    raise OSError(f"no loopback port from {ports[0]} to {ports[-1]} is free")

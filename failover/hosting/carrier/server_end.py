@@ -1,0 +1,185 @@
+"""Accepts the players' tunnels on the host, and connects them to one server process."""
+
+from __future__ import annotations
+
+import socket
+from collections import Counter, deque
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+
+import trio
+
+from failover import MemberId
+from failover.hosting.carrier.callers import Endpoint
+from failover.hosting.carrier.client_end import FLOWS_MAX
+from failover.hosting.carrier.packets import READ_SIZE, End, Frame, Hello, Kind, Packet
+from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
+from failover.hosting.carrier.ports import Ports
+from failover.hosting.carrier.tunnel import LocalTunnel, RemoteTunnel, SendPackets, Tunnel
+from failover.node.runtime.trio_tools import ki_protected
+
+FIRST_CONNECT_S = 2.0
+"""A server counts as listening once it has a socket, which can be its UDP one, so TCP may take a moment longer."""
+CONNECT_RETRY_S = 0.05
+EARLY_DATAGRAMS_MAX = 16
+
+
+class _Flow:
+    """Stands for one of a client's UDP sockets."""
+
+    def __init__(self) -> None:
+        self.scope = trio.CancelScope()
+        self._socket: socket.socket | None = None
+        self._early: deque[bytes] = deque()
+
+    def deliver(self, data: bytes) -> None:
+        if self._socket is not None:
+            with suppress(OSError):  # the server's buffer is full, or it has no UDP socket
+                self._socket.send(data)
+        elif len(self._early) < EARLY_DATAGRAMS_MAX:
+            self._early.append(data)
+
+    async def run(self, sock: socket.socket, send: Callable[[bytes], None]) -> None:
+        self._socket = sock
+        while self._early:
+            self.deliver(self._early.popleft())
+        while True:
+            await trio.lowlevel.wait_readable(sock)
+            with suppress(OSError):
+                send(sock.recv(READ_SIZE))
+
+
+@ki_protected
+class ServerEnd:
+    """Exists while one server is listening. Its tasks run in `nursery`.
+
+    Args:
+        is_open: Returns whether this computer holds the lease. All traffic waits while it does not.
+    """
+
+    def __init__(
+        self,
+        server_id: bytes,
+        address: Endpoint,
+        ports: Ports,
+        nursery: trio.Nursery,
+        *,
+        send_packets: SendPackets,
+        is_open: Callable[[], bool],
+    ) -> None:
+        self.tunnels: dict[MemberId, Tunnel] = {}
+        self._server_id = server_id
+        self._address = address
+        self._ports = ports
+        self._nursery = nursery
+        self._send_packets = send_packets
+        self._is_open = is_open
+        self._keys: dict[MemberId, bytes] = {}
+        """The `Hello.key` of each player's latest tunnel."""
+        self._retry_until = trio.current_time() + FIRST_CONNECT_S
+
+    def connect_locally(self, me: MemberId) -> Tunnel:
+        """Return the client's end of a tunnel for the host's own player."""
+        ours, clients = LocalTunnel.pair(me, self._is_open)
+        self._add(ours)
+        return clients
+
+    def on_packet_untrusted(self, sender: MemberId, packet: Packet) -> None:
+        """Handle a player's packet."""
+        if not self._is_open():
+            return
+        tunnel = self.tunnels.get(sender)
+        if isinstance(tunnel, RemoteTunnel) and tunnel.number == packet.tunnel:
+            if isinstance(packet, Hello):
+                tunnel.acknowledge()
+            else:
+                tunnel.on_packet_untrusted(packet)
+        elif isinstance(packet, Hello) and packet.server != self._server_id:
+            pass  # the player has yet to apply the log entry that names this server
+        elif isinstance(packet, Hello) and packet.key > self._keys.get(sender, b""):
+            self._keys[sender] = packet.key
+            tunnel = RemoteTunnel(packet.tunnel, sender, self._send_packets, self._is_open)
+            self._add(tunnel)
+            self._nursery.start_soon(tunnel.run)
+        elif not isinstance(packet, End):
+            self._send_packets(sender, [End(packet.tunnel)])
+
+    def step(self, step_s: float, is_relayed: Callable[[MemberId], bool]) -> None:
+        """See `RemoteTunnel.step`."""
+        paths = {each: is_relayed(each.peer) for each in self.tunnels.values() if isinstance(each, RemoteTunnel)}
+        sharers = Counter(paths.values())
+        for tunnel, has_relay in paths.items():
+            tunnel.step(step_s, is_relayed=has_relay, sharers=sharers[has_relay])
+
+    def flush(self) -> None:
+        """Send what was held while this computer lacked the lease."""
+        for tunnel in list(self.tunnels.values()):
+            tunnel.flush()
+
+    def close(self) -> None:
+        """Close every connection."""
+        self._ports.close()
+        for tunnel in list(self.tunnels.values()):
+            tunnel.close()
+
+    def _add(self, tunnel: Tunnel) -> None:
+        """The server sees a player's old connections close before the new ones open."""
+        if earlier := self.tunnels.get(tunnel.peer):
+            earlier.close()
+        self.tunnels[tunnel.peer] = tunnel
+        flows: dict[int, _Flow] = {}
+        tunnel.on_open = partial(self._on_open, tunnel)
+        tunnel.on_datagram = partial(self._on_datagram, tunnel, flows)
+        tunnel.on_close = partial(self._on_close, tunnel, flows)
+
+    def _on_close(self, tunnel: Tunnel, flows: dict[int, _Flow]) -> None:
+        del self.tunnels[tunnel.peer]
+        for flow in flows.values():
+            flow.scope.cancel()
+
+    def _on_open(self, tunnel: Tunnel, connection: int) -> None:
+        if len(tunnel.pipes) < 2 * CONNECTIONS_MAX:  # the client's end can be done with a connection sooner
+            self._nursery.start_soon(self._serve_pipe, tunnel, tunnel.add_pipe(connection))
+        else:
+            tunnel.send(Frame(Kind.RESET, connection))
+
+    async def _serve_pipe(self, tunnel: Tunnel, pipe: Pipe) -> None:
+        with tunnel.using(pipe), suppress(OSError):  # there is no port left
+            while True:
+                async with self._ports.reserve(tunnel.peer) as pair:
+                    if await _connect(pair.tcp, self._address):
+                        tunnel.send(Frame(Kind.ACCEPT, pipe.connection))
+                        await pipe.run(pair.tcp)
+                        return
+                if trio.current_time() >= self._retry_until:
+                    return
+                await trio.sleep(CONNECT_RETRY_S)
+
+    def _on_datagram(self, tunnel: Tunnel, flows: dict[int, _Flow], number: int, data: bytes) -> None:
+        flow = flows.pop(number, None)
+        if flow is None:
+            flow = _Flow()
+            self._nursery.start_soon(self._serve_flow, tunnel, flows, number, flow)
+        flows[number] = flow
+        if len(flows) > FLOWS_MAX:
+            flows.pop(next(iter(flows))).scope.cancel()
+        flow.deliver(data)
+
+    async def _serve_flow(self, tunnel: Tunnel, flows: dict[int, _Flow], number: int, flow: _Flow) -> None:
+        with flow.scope:
+            try:
+                async with self._ports.reserve(tunnel.peer) as pair:
+                    pair.udp.connect(self._address)
+                    await flow.run(pair.udp, partial(tunnel.send_datagram, number))
+            except OSError:  # there is no port left, but there may be one for the next datagram
+                flows.pop(number, None)
+
+
+async def _connect(sock: socket.socket, address: Endpoint) -> bool:
+    with suppress(OSError):
+        with suppress(BlockingIOError):
+            sock.connect(address)
+        await trio.lowlevel.wait_writable(sock)
+        return sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) == 0
+    return False

@@ -1,0 +1,335 @@
+"""In the server's process: `attach`, and the connection to the player's process."""
+
+from __future__ import annotations
+
+import os
+import socket
+import sys
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+import psutil
+
+from failover import UsageError, WrongVersion
+from failover.hosting.addresses import LOOPBACK
+from failover.hosting.carrier.loopback import bind_pair, bind_random_pair
+from failover.hosting.game import check_world_arguments
+from failover.hosting.script import messages
+from failover.hosting.script.crashes import CrashWatch
+from failover.hosting.script.saves import Converter, Migrate, SaveQueue
+from failover.logs import player_logger
+from failover.rooms import Reply
+from failover.rooms.threads.worker import Worker
+from failover.worlds import NO_WORLD, show_clock
+from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds.failures import describe
+
+log = player_logger()
+
+DEBUGGING_PORT = 5555
+LISTEN_POLL_S = 0.003
+ASSUMED_LISTENING_S = 0.2
+"""If the system does not list this process's sockets, the script counts as listening after this long."""
+CAPTURE_ATTEMPTS = 3
+"""Few servers have a lock, so another thread can spoil one attempt."""
+
+_attach_once = threading.Lock()
+
+
+@dataclass(frozen=True)
+class Player:
+    """A player, as a server script sees them."""
+
+    id: str
+    """The player's `Hosting.player_id`, which survives migrations and restarts. Use it as a key in the world."""
+    name: str
+    """The name that the player chose. Two players can have the same name."""
+
+
+def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None) -> ServerHost:
+    """In the script that `share_hosting(..., server=...)` names, block until this computer becomes the host.
+
+    Every player's computer runs the code before this call in advance, so put imports there, but do not listen
+    yet. The library ends the process when another server takes over.
+
+    If you start the script yourself, this returns at once, and the world is kept only in memory.
+
+    Args:
+        state_types: The modules and classes of which the world consists; see `Game.state_types`.
+        migrate: Receives a world that an earlier `version` has saved, and that version. It returns the new world.
+    """
+    check_world_arguments(state_types, migrate)
+    if not _attach_once.acquire(blocking=False):
+        raise UsageError("attach() was called twice; call it once, in the server's script, and share its result")
+    setting = os.environ.pop(messages.VARIABLE, "")
+    if not setting:
+        return _DebuggingHost(Converter(state_types, 1, migrate))
+    port, secret, version = setting.split()
+    return _ChildHost(Converter(state_types, int(version), migrate), int(port), bytes.fromhex(secret))
+
+
+class ServerHost(ABC):
+    """A server script's access to the game. `attach` returns one. Any thread may call its methods."""
+
+    def __init__(self, converter: Converter) -> None:
+        self._converter = converter
+        self._port = 0
+        self._players: tuple[Player, ...] = ()
+        self._lock = threading.RLock()
+        """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
+        self._received = messages.Start(NO_WORLD, is_from_peer=False)
+        self._latest: bytes | None = None
+        """The world that was last loaded or saved."""
+
+    @property
+    def address(self) -> tuple[str, int]:
+        """The loopback address on which to listen, with TCP, UDP or both. It differs for each server."""
+        return LOOPBACK, self._port
+
+    @property
+    def players(self) -> tuple[Player, ...]:
+        """The players who are in the game now, even if their clients have yet to reconnect to this server.
+
+        A player drops out on quitting, crashing or being kicked, and after 15 seconds of silence at the latest.
+        """
+        return self._players
+
+    @abstractmethod
+    def player_at(self, address: tuple[Any, ...]) -> Player:
+        """Return the player behind a peer's address, as `accept`, `recvfrom` or `getpeername` returns it.
+
+        Raises:
+            PermissionError: The library did not make this connection, or closed it long ago.
+        """
+
+    def load(self) -> Any:
+        """Return a new copy of the saved world, or None in a new game.
+
+        The world includes every confirmed save of earlier servers, and this server's own saves. The call also
+        assigns the variables that `stored` names.
+
+        Raises:
+            WrongVersion: This program cannot read the save, which is left unchanged.
+        """
+        with self._lock:
+            try:
+                return self._load()
+            except WrongVersion as error:
+                self._give_up("cannot load the world", error)
+                raise
+
+    def save(self, world: object) -> Reply[None]:
+        """Capture the world, and replicate its changes in the background. This suits every frame.
+
+        The reply completes once this save or a newer one is committed, so that every later server loads it. It
+        never fails: if that becomes impossible, the process is ended. A save is sent at once if the script waits
+        for its reply or checks it. Otherwise, ten are sent each second.
+
+        Args:
+            world: Plain data, bytes, or objects of the `state_types`. No other thread should change it meanwhile.
+
+        Raises:
+            UsageError: The world is None, cannot be stored or exceeds 10 MB, or the script has not called `load`.
+                This also ends the server, and the players see why.
+        """
+        with self._lock:
+            try:
+                self._latest = self._capture(world)
+            except Exception as error:  # many servers ignore it, and would play on without saving
+                self._give_up("cannot save the world", error)
+                raise
+            return self._commit(self._latest)
+
+    @abstractmethod
+    def _commit(self, data: bytes) -> Reply[None]: ...
+
+    @abstractmethod
+    def _give_up(self, problem: str, error: BaseException) -> None: ...
+
+    def _load(self) -> Any:
+        def warn(path: str) -> None:
+            log.warning("dropped %s from the world, because the game no longer has that field", path)
+
+        world, is_from_peer = self._received
+        data = self._latest or self._converter.fit(world, is_from_peer=is_from_peer, on_drop=warn)
+        try:
+            state = None if data is None else self._converter.live.restore(data)
+        except Mismatch as error:
+            raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
+        self._latest = data
+        return state
+
+    def _capture(self, world: object) -> bytes:
+        if world is None:
+            raise UsageError(
+                "cannot save None, which load() returns in a new game; "
+                "pass the world, or {} if all of it is in stored(...) variables"
+            )
+        if self._latest is None and self._received.world != NO_WORLD:
+            raise UsageError(
+                "this save would erase what earlier servers have saved; call load() after attach(), and continue "
+                "with its result"
+            )
+        for _ in range(CAPTURE_ATTEMPTS - 1):
+            with suppress(Exception):
+                return self._converter.live.capture(world)
+        return self._converter.live.capture(world)
+
+
+class _DebuggingHost(ServerHost):
+    """Lets the author run the script directly. Each address is a new player."""
+
+    def __init__(self, converter: Converter) -> None:
+        super().__init__(converter)
+        self._by_address: dict[tuple[Any, ...], Player] = {}
+        try:
+            pair = bind_pair(DEBUGGING_PORT)
+        except OSError:
+            pair = bind_random_pair(os.urandom)
+        with closing(pair):
+            self._port = pair.port
+        self._started_at = time.monotonic()
+        show_clock(converter.live.clocked, self._room_time)
+        log.warning("running without a game, for debugging; connect to %s:%d", *self.address)
+
+    def player_at(self, address: tuple[Any, ...]) -> Player:
+        with self._lock:
+            if address[:2] not in self._by_address:
+                number = len(self._by_address) + 1
+                self._by_address[address[:2]] = Player(f"player-{number}", f"Player {number}")
+                self._players = tuple(self._by_address.values())
+            return self._by_address[address[:2]]
+
+    def _commit(self, data: bytes) -> Reply[None]:
+        reply: Reply[None] = Reply()
+        reply.set_result(None)
+        return reply
+
+    def _give_up(self, problem: str, error: BaseException) -> None:
+        log.error("%s, which would end the server in a game: %s", problem, error)
+
+    def _room_time(self) -> float:
+        return time.monotonic() - self._started_at
+
+
+class _ChildHost(ServerHost):
+    """Its constructor returns once the player's process has started this server."""
+
+    def __init__(self, converter: Converter, port: int, secret: bytes) -> None:
+        super().__init__(converter)
+        self._socket = socket.create_connection((LOOPBACK, port))
+        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self._socket.settimeout(None)  # the script may have set a default
+        self._socket.sendall(secret)
+        self._send_lock = threading.Lock()
+        self._by_port: dict[int, Player] = {}
+        self._clock = messages.Clock(0.0, is_running=False), time.monotonic()
+        """The latest message, and when it arrived."""
+        self._latest_reading = 0.0
+        self._started = threading.Event()
+        self._crashes = CrashWatch(lambda error: self._report(f"crashed with {describe(error)}"))
+        self._saves = SaveQueue(self._send, converter.seal, Worker("callbacks", exit_timeout_s=0).__enter__())
+        show_clock(converter.live.clocked, self._room_time)
+        self._send(messages.Attached(converter.codec.constants_digest, bool(converter.live.clocked)))
+        self._start_thread("control", self._receive)
+        self._start_thread("saves", self._saves.run)
+        self._started.wait()
+        with closing(bind_random_pair(os.urandom)) as pair:
+            self._port = pair.port
+        self._start_thread("listening", self._report_listening)
+
+    def player_at(self, address: tuple[Any, ...]) -> Player:
+        if not isinstance(address, tuple | list) or len(address) < 2:
+            raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
+        player = self._by_port.get(address[1]) if address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") else None
+        if player is None:
+            raise PermissionError(f"{address[0]}:{address[1]} is not a player; clients connect to hosting.address")
+        return player
+
+    def _commit(self, data: bytes) -> Reply[None]:
+        self._crashes.record_save()
+        return self._saves.add(data)
+
+    def _give_up(self, problem: str, error: BaseException) -> None:
+        log.error("%s: %s", problem, error, stack_info=True, stacklevel=2)
+        self._report(f"{problem}: {error}")
+
+    def _report(self, problem: str) -> None:
+        self._saves.flush()
+        with suppress(Exception):  # the process is about to be killed
+            sys.stderr.flush()
+        self._send(messages.Failed(problem.encode(errors="replace").decode()))
+
+    def _room_time(self) -> float:
+        clock, arrived_at = self._clock
+        elapsed_s = time.monotonic() - arrived_at if clock.is_running else 0.0
+        reading = self._latest_reading = max(self._latest_reading, clock.time + elapsed_s)
+        return reading
+
+    def _start_thread(self, name: str, function: Callable[[], None]) -> None:
+        def run() -> None:
+            try:
+                function()
+            except Exception as error:
+                log.exception("the library's %s thread failed", name)
+                self._send(messages.Failed(f"crashed with {describe(error)}"))
+
+        threading.Thread(target=run, name=f"failover {name}", daemon=True).start()
+
+    def _send(self, message: messages.FromChild) -> None:
+        data = messages.encode(message)
+        with self._send_lock, suppress(OSError):  # `_receive` ends the process
+            self._socket.sendall(data)
+
+    def _receive(self) -> None:
+        buffer = bytearray()
+        with suppress(OSError):
+            for data in iter(partial(self._socket.recv, messages.RECEIVE_SIZE), b""):
+                buffer += data
+                for message in messages.take_messages(buffer):
+                    self._on_message(message)
+                    self._send(messages.Done())
+        os._exit(1)  # the player's process has ended
+
+    def _on_message(self, message: messages.Message) -> None:
+        match message:
+            case messages.Clock():
+                self._clock = message, time.monotonic()
+            case messages.Saved():
+                self._saves.confirm(message.number)
+            case messages.Players():
+                self._players = tuple(Player(*each) for each in message.names.items())
+            case messages.Introduce():
+                self._crashes.record_connection()
+                self._by_port[message.port] = Player(message.player_id, message.name)
+            case messages.Forget():
+                self._by_port.pop(message.port, None)
+            case messages.Flush():
+                self._saves.flush()
+            case messages.Check():
+                try:
+                    self._converter.fit(
+                        message.world, is_from_peer=message.is_from_peer, on_drop=lambda path: None
+                    )
+                except WrongVersion as error:
+                    self._send(messages.Misfit(str(error)))
+            case messages.Start():
+                self._received = message
+                self._started.set()
+
+    def _report_listening(self) -> None:
+        """Connecting to find out would look like a player, and a client's first datagram must not be lost."""
+        began = time.monotonic()
+        try:
+            process = psutil.Process()
+            while not any(each.laddr and each.laddr.port == self._port for each in process.net_connections()):
+                time.sleep(LISTEN_POLL_S + (time.monotonic() - began) / 20)
+        except (OSError, psutil.Error):
+            time.sleep(ASSUMED_LISTENING_S)
+        self._send(messages.Listening(self._port))

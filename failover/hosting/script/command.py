@@ -1,0 +1,74 @@
+"""Finds the script or module that `share_hosting(..., server=...)` names, and the command that runs it."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+from dataclasses import dataclass
+from importlib.util import find_spec
+from pathlib import Path, PureWindowsPath
+
+from failover import UsageError
+from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, is_packed, packed_executable
+
+SCRIPT_SUFFIXES = (".py", ".pyw")
+
+
+@dataclass(frozen=True)
+class Command:
+    """Starts the server."""
+
+    name: str
+    """The script's file name or the module's name, for messages."""
+    arguments: tuple[str, ...]
+
+
+def module_name(server: str) -> str:
+    """Return the name under which a packed program holds a script or a module."""
+    return PureWindowsPath(server).stem if server.lower().endswith(SCRIPT_SUFFIXES) else server
+
+
+def find_command(server: object) -> Command:
+    """Return the command for an argument of `share_hosting`, or raise UsageError."""
+    text = os.fspath(server) if isinstance(server, os.PathLike) else server
+    if not isinstance(text, str) or not text:
+        raise UsageError(f'server must name a script or a module, as in "server.py", got {server!r:.80}')
+    name = PureWindowsPath(text).name
+    if is_packed():
+        return Command(name, _packed_arguments(module_name(text)))
+    if text.lower().endswith(SCRIPT_SUFFIXES):
+        return Command(name, (sys.executable, str(_find_script(text))))
+    if not _is_importable(text):
+        raise UsageError(f'server={text!r} is not an importable module; for a script, pass its name with ".py"')
+    return Command(name, (sys.executable, "-m", text))
+
+
+def _find_script(text: str) -> Path:
+    main_script = getattr(sys.modules.get("__main__"), "__file__", None)
+    folders = [Path(main_script).resolve().parent] if main_script else []
+    paths = dict.fromkeys(folder / text.replace("\\", "/") for folder in (*folders, Path.cwd()))
+    for path in paths:
+        if path.is_file():
+            return path
+    raise UsageError(f"cannot find the server's script: there is no {' or '.join(map(str, paths))}")
+
+
+def _packed_arguments(module: str) -> tuple[str, ...]:
+    executable = packed_executable()
+    if executable is None:
+        raise UsageError(
+            "a packaged game cannot start its server unless its main script first calls failover.freeze_support()"
+        )
+    if not _is_importable(module):
+        raise UsageError(
+            f"the server, {module}, is not part of this packaged game; pass --server to `failover pack`, or "
+            f"--hidden-import {module} to PyInstaller"
+        )
+    return executable, SERVER_ARGUMENT, module
+
+
+def _is_importable(module: str) -> bool:
+    with suppress(ImportError, ValueError):
+        return find_spec(module) is not None
+    return False

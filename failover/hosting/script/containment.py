@@ -1,0 +1,99 @@
+"""Starts a process that ends with this one, together with its descendants, however this one ends.
+
+The child cannot see to that itself, because it may be stuck, or may not have imported the library yet.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import ExitStack, asynccontextmanager, suppress
+
+import trio
+
+from failover import inherited_files
+
+EXIT_TIMEOUT_S = 2.0
+
+
+@asynccontextmanager
+async def open_contained(arguments: Sequence[str], environment: Mapping[str, str]) -> AsyncIterator[trio.Process]:
+    """Run a command until the block exits. It gets no standard input, and no Ctrl+C. Raises OSError."""
+    process = None
+    try:
+        with ExitStack() as cleanup:
+            process = await _start(arguments, environment, cleanup)
+            yield process
+    finally:
+        if process is not None:
+            with trio.move_on_after(EXIT_TIMEOUT_S, shield=True):
+                await process.wait()
+
+
+if sys.platform == "win32":
+    import ctypes
+    from ctypes import wintypes
+
+    _EXTENDED_LIMIT_INFORMATION = 9
+    _KILL_ON_JOB_CLOSE = 0x2000
+    _SET_QUOTA_AND_TERMINATE = 0x0101
+
+    class _JobLimits(ctypes.Structure):
+        """JOBOBJECT_EXTENDED_LIMIT_INFORMATION, of which only the flags are used."""
+
+        _fields_ = (
+            ("time_limits", ctypes.c_int64 * 2),
+            ("flags", wintypes.DWORD),
+            ("working_set", ctypes.c_size_t * 2),
+            ("process_limit", wintypes.DWORD),
+            ("affinity", ctypes.c_size_t),
+            ("classes", wintypes.DWORD * 2),
+            ("io_counters", ctypes.c_uint64 * 6),
+            ("memory", ctypes.c_size_t * 4),
+        )
+
+    async def _start(arguments: Sequence[str], environment: Mapping[str, str], cleanup: ExitStack) -> trio.Process:
+        """Windows kills a job's processes when its last handle is closed."""
+        kernel32 = ctypes.WinDLL("kernel32", use_last_error=True)
+        kernel32.CreateJobObjectW.restype = kernel32.OpenProcess.restype = wintypes.HANDLE
+        job = wintypes.HANDLE(kernel32.CreateJobObjectW(None, None))
+        cleanup.callback(kernel32.CloseHandle, job)
+        limits = _JobLimits(flags=_KILL_ON_JOB_CLOSE)
+        size = ctypes.sizeof(limits)
+        if not kernel32.SetInformationJobObject(job, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), size):
+            raise ctypes.WinError(ctypes.get_last_error())
+        process = await trio.lowlevel.open_process(
+            arguments, stdin=subprocess.DEVNULL, env=environment, creationflags=subprocess.CREATE_NEW_PROCESS_GROUP
+        )
+        cleanup.callback(process.kill)
+        handle = wintypes.HANDLE(kernel32.OpenProcess(_SET_QUOTA_AND_TERMINATE, False, process.pid))
+        cleanup.callback(kernel32.CloseHandle, handle)
+        if not kernel32.AssignProcessToJobObject(job, handle) and process.poll() is None:
+            raise ctypes.WinError(ctypes.get_last_error())
+        return process
+
+else:
+    import signal
+
+    _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
+    """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
+
+    async def _start(arguments: Sequence[str], environment: Mapping[str, str], cleanup: ExitStack) -> trio.Process:
+        reader, writer = os.pipe()
+        cleanup.callback(os.close, writer)
+        inherited_files.close_on_fork(writer)
+        cleanup.callback(inherited_files.unregister, writer)
+        try:
+            process = await trio.lowlevel.open_process(
+                ["/bin/sh", "-c", _REAPER, "sh", *arguments], stdin=reader, env=environment, start_new_session=True
+            )
+        finally:
+            os.close(reader)
+        cleanup.callback(_kill_group, process.pid)  # the shell cannot, if the whole group is stopped
+        return process
+
+    def _kill_group(group: int) -> None:
+        with suppress(OSError):
+            os.killpg(group, signal.SIGKILL)

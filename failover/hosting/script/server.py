@@ -1,0 +1,180 @@
+"""A process that has become the game's server, with its pending save and its players' connections."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+
+import trio
+
+from failover import Member, MemberId, NotHost, OutcomeUnknown, fingerprint
+from failover.hosting.addresses import LOOPBACK
+from failover.hosting.carrier.packets import Packet, encode
+from failover.hosting.carrier.ports import Ports
+from failover.hosting.carrier.server_end import ServerEnd
+from failover.hosting.period import Period
+from failover.hosting.script import messages
+from failover.hosting.script.process import ScriptProcess
+from failover.node.member_internals import HostInternals, MemberInternals
+from failover.node.runtime.signals import Signal
+from failover.node.runtime.trio_tools import ki_protected
+from failover.rooms.protocol.view import RoomView
+
+FLUSH_TIMEOUT_S = 2.0
+
+
+@ki_protected
+class Server:
+    """Lasts through every period as host in which the log still names it. Its tasks run in `nursery`."""
+
+    def __init__(
+        self,
+        server_id: bytes,
+        process: ScriptProcess,
+        member: Member[RoomView],
+        period: Period,
+        nursery: trio.Nursery,
+        *,
+        entropy: Callable[[int], bytes],
+        changed: Signal,
+    ) -> None:
+        self.id = server_id
+        self.process = process
+        self.end: ServerEnd | None = None
+        """None until the server is listening."""
+        self.served_s = 0.0
+        """For how long it has been listening under the lease."""
+        self.unresponsive_s = 0.0
+        self._member = member
+        self._period = period
+        self._nursery = nursery
+        self._entropy = entropy
+        self._changed = changed
+        self._unconfirmed: messages.Save | None = None
+        self._save_arrived = Signal()
+        self._saving = trio.CancelScope()
+        self._names: dict[str, str] | None = None
+        self._answered_count = 0
+        process.on_message = self._on_message
+
+    def has_lease(self) -> bool:
+        """Return whether the server may act. This reads the clock, so it is false at once after a freeze."""
+        return not self.process.is_over and not self._period.stop_reason and self._period.host.is_running()
+
+    def resume(self, period: Period) -> None:
+        """Let the saves and the traffic flow. The caller has checked that this period's log names this server."""
+        self._period = period
+        self._saving.cancel()
+        self._saving = trio.CancelScope()
+        self._nursery.start_soon(self._commit_saves, period, self._saving)
+        self._send_clock()
+        self._update_players()
+        if self.end is not None:
+            self.end.flush()
+
+    async def flush(self) -> None:
+        """Pass the server's latest save to the period."""
+        with trio.move_on_after(FLUSH_TIMEOUT_S):
+            await self.process.request(messages.Flush())
+        self._submit()
+
+    def stop(self) -> None:
+        """End the server. It can save nothing after this, so it cannot save that its players have disconnected."""
+        self.process.kill()
+        self._saving.cancel()
+        self._submit()
+        self._unconfirmed = None
+        if self.end is not None:
+            self.end.close()
+
+    def step(self, step_s: float) -> None:
+        """Check the process, and disconnect the players who are gone."""
+        has_answered = self.process.answered_count > self._answered_count
+        self._answered_count = self.process.answered_count
+        self.unresponsive_s = 0.0 if has_answered else self.unresponsive_s + step_s
+        if self.process.answered_count == self.process.sent_count:
+            self._send_clock()
+        if not self.has_lease():
+            return
+        if self.end is not None:
+            self.served_s += step_s
+            self.end.step(step_s, HostInternals(self._period.host).is_relayed)
+        self.review_players()
+
+    def review_players(self) -> None:
+        """Close the connections of the players who have crashed or were removed, and update `host.players`."""
+        if not self.has_lease():
+            return
+        for member, tunnel in list(self.end.tunnels.items()) if self.end else ():
+            if not self._may_play(member):
+                tunnel.close()
+        self._update_players()
+
+    def on_packet_untrusted(self, sender: MemberId, packet: Packet) -> None:
+        """Handle a player's packet."""
+        if self.end is not None and (sender in self.end.tunnels or self._may_play(sender)):
+            self.end.on_packet_untrusted(sender, packet)
+
+    def _may_play(self, member: MemberId) -> bool:
+        is_member = any(each.id == member for each in self._member.members)
+        has_seat = self._member.state.room.find(member) is not None
+        return is_member and has_seat and not MemberInternals(self._member).has_exited(member)
+
+    def _on_message(self, message: messages.Message) -> None:
+        if isinstance(message, messages.Save):
+            self._unconfirmed = message
+            self._save_arrived.notify()
+        elif isinstance(message, messages.Listening):
+            self.end = ServerEnd(
+                self.id,
+                (LOOPBACK, message.port),
+                Ports(self._announce, self._entropy),
+                self._nursery,
+                send_packets=self._send_packets,
+                is_open=self.has_lease,
+            )
+            self._changed.notify()
+
+    def _submit(self) -> None:
+        if self._unconfirmed is not None:
+            self._period.save(self._unconfirmed.world)  # a period that is over refuses it
+
+    async def _commit_saves(self, period: Period, scope: trio.CancelScope) -> None:
+        """A save that fails stays unconfirmed, and is repeated if the server resumes."""
+        with scope, suppress(NotHost, OutcomeUnknown):
+            while True:
+                while (save := self._unconfirmed) is None:
+                    await self._save_arrived.wait()
+                await trio.lowlevel.checkpoint_if_cancelled()
+                await period.save(save.world)
+                self.process.send(messages.Saved(save.number))
+                if self._unconfirmed is save:
+                    self._unconfirmed = None
+
+    def _send_packets(self, member: MemberId, packets: list[Packet]) -> None:
+        HostInternals(self._period.host).send_stream((member, encode(each)) for each in packets)
+
+    def _send_clock(self) -> None:
+        is_running = self._period.host.is_running()
+        time = self._period.host.time if is_running else 0.0  # the server's clock never goes back
+        self.process.send(messages.Clock(time, is_running))
+
+    def _update_players(self) -> None:
+        connected = {each.id for each in self._member.members if each.is_connected}
+        if self.end is not None:
+            connected.update(self.end.tunnels)
+        people = self._member.state.room.people
+        names = {fingerprint(MemberId(each.id)): each.name for each in people if each.id in connected}
+        if names != self._names:
+            self._names = names
+            self.process.send(messages.Players(names))
+
+    async def _announce(self, port: int, member: MemberId | None) -> None:
+        if member is None:
+            await self.process.request(messages.Forget(port))
+            return
+        person = self._member.state.room.find(member)
+        if person is None:
+            raise PermissionError("the player has been removed")
+        self._update_players()
+        await self.process.request(messages.Introduce(port, fingerprint(member), person.name))

@@ -1,0 +1,62 @@
+"""A player whose game has a server script. Usage: OPTIONS, a JSON object for `share_hosting`.
+
+It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
+and reads these commands: `status`, `kick NAME`, `hand_over NAME` and `choose NAME`.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import threading
+
+from failover import FailoverError
+from failover.hosting import share_hosting
+
+
+def report(kind, value):
+    sys.stdout.write(f"{kind}: {value}\n")  # one call, because the server shares this stream
+    sys.stdout.flush()
+
+
+def follow(hosting):
+    shown = None
+    while not hosting.is_closed:
+        for event in hosting.poll(timeout=0.05):
+            report(type(event).__name__, event)
+        prompt = hosting.prompt and hosting.prompt.text
+        if prompt != shown:
+            shown = prompt
+            report("prompt", prompt)
+
+
+def obey(hosting):
+    for line in sys.stdin:
+        command, _, argument = line.strip().partition(" ")
+        if command == "status":
+            status = {
+                "code": hosting.ticket,
+                "host": hosting.host_name,
+                "id": hosting.player_id,
+                "port": hosting.address[1],
+                "survives_crash": hosting.survives_crash,
+                "failures_survived": hosting.failures_survived,
+            }
+            report("status", json.dumps(status))
+        elif command == "choose":
+            hosting.prompt.find(argument).choose()
+        else:
+            getattr(hosting, command)(argument)
+
+
+def main():
+    try:
+        with share_hosting("org.example.script", **json.loads(sys.argv[1])) as hosting:
+            threading.Thread(target=follow, args=[hosting], daemon=True).start()
+            obey(hosting)
+    except FailoverError as error:
+        sys.exit(f"{type(error).__name__}: {error}")
+
+
+if __name__ == "__main__":
+    main()
