@@ -125,6 +125,7 @@ def test_a_kicked_player_sees_the_reason_and_gets_no_more_answers(table, name):
     ada.send_signal(signal.SIGUSR1)
     ada_id, ben_id = ada.expect(r"(\S+) has kicked (\S+)\n").groups()
     ben.expect("(?i)you .*(removed|kicked)")
+    ben.kill()  # a client that keeps sending would divert the answers from the probe
 
     client = run_beside_ada(table, PROGRAMS / "sample_client.py", name, ben_id, ada_id)
     assert client.expect(r"Answered: (\w+)\n")[1] == "False"
