@@ -2,6 +2,7 @@
 
 - `program` turns a Python program into a self-contained folder with PyInstaller.
 - `licenses` collects the licenses of everything in such a folder, and `crates` those of the Rust code in it.
+- `servers` finds a game's server script.
 - `packages` combines the sidecar with the Godot, Node.js and Unity sources in `failover/sidecar/packages`.
 - `sidecar_main` is the entry point of the packed sidecar.
 """
@@ -82,6 +83,11 @@ def engines(sidecars: Path | None, output: Path) -> None:
     help="Whether the game starts in the folder with its data, so that it can open relative paths.  [default: if "
     "it has data, and does not look for its own location]",
 )
+@click.option(
+    "--server",
+    metavar="SCRIPT",
+    help="The script or module that the game passes to `share_hosting`.  [default: the one that its source names]",
+)
 @identity_option
 @output_option
 def game(
@@ -89,6 +95,7 @@ def game(
     name: str | None,
     data: tuple[Path, ...],
     chdir: bool | None,
+    server: str | None,
     codesign_identity: str | None,
     output: Path,
 ) -> None:
@@ -98,7 +105,8 @@ def game(
     failover pack game demo_game --name hexhold
     """
     with _one_line_errors():
-        recipe = replace(program.game_recipe(game, name, data, chdir), codesign_identity=codesign_identity)
+        recipe = program.game_recipe(game, name, data, chdir, server)
+        recipe = replace(recipe, codesign_identity=codesign_identity)
         folder = output / f"{recipe.name}-{program.current_platform()}"
         _build(recipe, folder)
         if recipe.changes_folder is None and not program.starts_in_data_folder(folder):

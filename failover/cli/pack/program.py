@@ -22,8 +22,10 @@ from pathlib import Path
 
 import failover
 from failover.cli.pack import licenses, working_folder
+from failover.cli.pack.servers import find_servers
+from failover.hosting.script.command import is_script, packed_name
 from failover.node.hosting import watchdog
-from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
+from failover.node.hosting.watchdog_command import PACKED_MARKER, SERVER_ARGUMENT, WATCHDOG_ARGUMENT
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 
 ARCHIVE_FORMAT = "zip" if sys.platform == "win32" else "gztar"
@@ -50,6 +52,20 @@ if sys.argv[1:] == [{WATCHDOG_ARGUMENT!r}]:
 sys.{PACKED_MARKER} = True
 if os.path.exists(os.path.join(sys._MEIPASS, {working_folder.MARKER!r})):
     os.chdir(sys._MEIPASS)
+"""
+
+# Runs after PyInstaller's own hooks, on which the server's imports may depend.
+_SERVER_SCRIPT = f"""\
+import runpy
+import sys
+
+if sys.argv[1:2] == [{SERVER_ARGUMENT!r}]:
+    if sys.stdout is not None:
+        sys.stdout.reconfigure(line_buffering=True)
+    server = sys.argv.pop()
+    del sys.argv[1:]
+    runpy.run_module(server, run_name="__main__", alter_sys=True)
+    sys.exit()
 """
 
 # PyInstaller finds only import statements, but any release of a dependency may start to load its modules by name,
@@ -83,7 +99,7 @@ from PyInstaller.utils.hooks import collect_data_files, collect_submodules, copy
 work = Path(SPECPATH)
 recipe = json.loads((work / "recipe.json").read_bytes())
 analysis = Analysis(
-    [str(work / "failover_imports.py"), recipe["script"]],
+    [str(work / "failover_imports.py"), str(work / "failover_run_server.py"), recipe["script"]],
     pathex=[str(work), *recipe["paths"]],
     hiddenimports=recipe["modules"] + [each for name in recipe["packages"] for each in collect_submodules(name)],
     datas=[tuple(each) for each in recipe["data"]]
@@ -128,6 +144,8 @@ class Recipe:
     """Additional folders to import from."""
     modules: Sequence[str] = ()
     """Modules that the program imports on demand. The build checks that they load."""
+    servers: Sequence[Path | str] = ()
+    """The scripts and modules that `share_hosting` runs."""
     packages: Sequence[str] = ()
     """Packages to include whole, with all their submodules and data files."""
     data: Sequence[tuple[Path, str]] = ()
@@ -174,7 +192,13 @@ def current_platform() -> str:
     return f"{system}-{ {'amd64': 'x64', 'x86_64': 'x64', 'aarch64': 'arm64'}.get(machine, machine) }"
 
 
-def game_recipe(game: str, name: str | None, data: Sequence[Path], changes_folder: bool | None = None) -> Recipe:
+def game_recipe(
+    game: str,
+    name: str | None,
+    data: Sequence[Path],
+    changes_folder: bool | None = None,
+    server: str | None = None,
+) -> Recipe:
     """Return the recipe for a script or for an installed package that has a `__main__.py`."""
     script, package = Path(game).absolute(), None
     if not script.is_file():
@@ -193,11 +217,26 @@ def game_recipe(game: str, name: str | None, data: Sequence[Path], changes_folde
         script=script,
         paths=[script.parents[1]] if package else [],
         modules=["failover.rooms", "failover.hosting", "segno"],
+        servers=_servers(script, server),
         packages=[package] if package else [],
         data=[_GUEST_FILES, *((path.absolute(), each) for path in data for each in _destinations(path, script))],
         changes_folder=changes_folder if data else bool(changes_folder),
     )
     return _for_hexhold(recipe) if package == "demo_game" else recipe
+
+
+def _servers(script: Path, named: str | None) -> list[Path | str]:
+    """Return the server that the author has named, or else those in the game's source that exist."""
+    servers: list[Path | str] = []
+    for server in [named] if named else find_servers(script.parent):
+        paths = [folder / server.replace("\\", "/") for folder in (script.parent, Path.cwd())]
+        if not is_script(server):
+            servers.append(server)
+        elif path := next(filter(Path.is_file, paths), None):
+            servers.append(path.resolve())
+        elif named:
+            raise PackError(f"cannot find the server's script {named}")
+    return servers
 
 
 def _destinations(path: Path, script: Path) -> list[str]:
@@ -277,11 +316,18 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     modules = ", ".join([*_LIBRARY_IMPORTS, *recipe.modules, *recipe.requires])
     script = _IMPORTS_SCRIPT.format(argument=_IMPORTS_ARGUMENT, modules=modules)
     loaded = _run([sys.executable, "-c", script, _IMPORTS_ARGUMENT], _LIBRARY.parent, "cannot import the library")
+    scripts = [each for each in recipe.servers if isinstance(each, Path)]
+    servers = [packed_name(each.name) for each in scripts]
+    for path, module in zip(scripts, servers, strict=True):
+        shutil.copy(path, work / f"{module}.py")
+    for each in recipe.servers:
+        if isinstance(each, str):
+            servers += [each, f"{each}.__main__"]  # it may be a package
     settings = {
         "name": recipe.name,
         "script": recipe.script,
-        "paths": [*recipe.paths, _LIBRARY.parent],
-        "modules": loaded.split(),
+        "paths": [*recipe.paths, *(each.parent for each in scripts), _LIBRARY.parent],
+        "modules": [*loaded.split(), *servers],
         "packages": recipe.packages,
         "data": recipe.data,
         "metadata": recipe.metadata,
@@ -292,6 +338,7 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     (work / "recipe.json").write_text(json.dumps(settings, default=str), encoding="ascii")
     (work / "failover_startup.py").write_text(_STARTUP_HOOK, encoding="ascii")
     (work / "failover_imports.py").write_text(script, encoding="ascii")
+    (work / "failover_run_server.py").write_text(_SERVER_SCRIPT, encoding="ascii")
     (work / "program.spec").write_text(_SPEC, encoding="ascii")
     shutil.copy(watchdog.__file__, work / "failover_watchdog.py")
     _run([sys.executable, "-m", "PyInstaller", "--log-level=WARN", "program.spec"], work, "PyInstaller failed")

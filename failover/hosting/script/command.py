@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
@@ -10,9 +11,8 @@ from importlib.util import find_spec
 from pathlib import Path, PureWindowsPath
 
 from failover import UsageError
+from failover.hosting.script.messages import VARIABLE
 from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, is_packed, packed_executable
-
-SCRIPT_SUFFIXES = (".py", ".pyw")
 
 
 @dataclass(frozen=True)
@@ -24,9 +24,14 @@ class Command:
     arguments: tuple[str, ...]
 
 
-def module_name(server: str) -> str:
-    """Return the name under which a packed program holds a script or a module."""
-    return PureWindowsPath(server).stem if server.lower().endswith(SCRIPT_SUFFIXES) else server
+def is_script(server: str) -> bool:
+    """Return whether an argument names a script, rather than a module."""
+    return server.lower().endswith((".py", ".pyw"))
+
+
+def packed_name(script: str) -> str:
+    """Return the module under which `failover pack` stores a script. The client may have a file of its name."""
+    return "failover_server_" + re.sub(r"\W", "_", PureWindowsPath(script).stem, flags=re.ASCII)
 
 
 def find_command(server: object) -> Command:
@@ -35,9 +40,11 @@ def find_command(server: object) -> Command:
     if not isinstance(text, str) or not text:
         raise UsageError(f'server must name a script or a module, as in "server.py", got {server!r:.80}')
     name = PureWindowsPath(text).name
+    if VARIABLE in os.environ:  # each process would start another
+        raise UsageError(f"{name} runs as the server, so it must call attach() instead of share_hosting()")
     if is_packed():
-        return Command(name, _packed_arguments(module_name(text)))
-    if text.lower().endswith(SCRIPT_SUFFIXES):
+        return Command(name, _packed_arguments(text))
+    if is_script(text):
         return Command(name, (sys.executable, str(_find_script(text))))
     if not _is_importable(text):
         raise UsageError(f'server={text!r} is not an importable module; for a script, pass its name with ".py"')
@@ -54,18 +61,19 @@ def _find_script(text: str) -> Path:
     raise UsageError(f"cannot find the server's script: there is no {' or '.join(map(str, paths))}")
 
 
-def _packed_arguments(module: str) -> tuple[str, ...]:
+def _packed_arguments(server: str) -> tuple[str, ...]:
     executable = packed_executable()
     if executable is None:
         raise UsageError(
             "a packaged game cannot start its server unless its main script first calls failover.freeze_support()"
         )
-    if not _is_importable(module):
-        raise UsageError(
-            f"the server, {module}, is not part of this packaged game; pass --server to `failover pack`, or "
-            f"--hidden-import {module} to PyInstaller"
-        )
-    return executable, SERVER_ARGUMENT, module
+    modules = [packed_name(server), PureWindowsPath(server).stem] if is_script(server) else [server]
+    for module in filter(_is_importable, modules):
+        return executable, SERVER_ARGUMENT, module
+    raise UsageError(
+        f"the server, {server}, is not part of this packaged game; pass --server to `failover pack game`, or "
+        f"--hidden-import {modules[-1]} to PyInstaller"
+    )
 
 
 def _is_importable(module: str) -> bool:
