@@ -8,8 +8,7 @@ Datagrams take their numbers from the same series, which puts them under congest
 They are delivered on arrival, and never retransmitted.
 
 The game's traffic shares router queues with heartbeats and saves, so it must keep those queues short. It uses the
-delay-based window of the library's transfers. On a slow upload, even the smallest windows of several players add
-up to a long queue, so the limit also falls with the square of any delay beyond `QUEUE_S`.
+delay-based window of snapshots, which is smaller than that of the log's entries, and counts it in bytes.
 """
 
 from __future__ import annotations
@@ -27,7 +26,6 @@ ACK_DELAY_S = 0.025
 KEEPALIVE_S = 1.0
 BACKOFF_MAX_S = 0.25
 """Keeps a stall from outlasting its cause. A longer retransmission timeout is never shortened."""
-QUEUE_S = 0.08
 PACING_GAIN = 1.5
 BURST_SIZE = 16_000
 PACKET_COST_MIN = 256
@@ -191,11 +189,9 @@ class Channel:
 
     def _fill_window(self, now: float) -> list[Segment]:
         round_trip = self._congestion.round_trip
-        limit = FULL_SIZE * self._congestion.in_flight_limit(now, is_snapshot=False)
+        limit = FULL_SIZE * self._congestion.in_flight_limit(now, is_snapshot=True)
         rate = self.bytes_per_s
         if round_trip.smoothed_s:
-            queue_s = round_trip.smoothed_s - round_trip.minimum_s
-            limit = max(limit * (QUEUE_S / max(queue_s, QUEUE_S)) ** 2, FULL_SIZE)
             rate = min(rate, PACING_GAIN * limit / round_trip.smoothed_s)
         self._paced_until = max(self._paced_until, now - min(BURST_SIZE, limit) / rate)
         segments = []

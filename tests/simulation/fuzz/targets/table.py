@@ -14,6 +14,7 @@ from failover.settings import Settings
 from tests.simulation.fuzz.support.feed import Row
 from tests.simulation.fuzz.support.world import HOME
 from tests.simulation.fuzz.targets import (
+    carrier,
     channels,
     cluster,
     datagrams,
@@ -121,6 +122,8 @@ TARGETS = {
     "stream_parsers": Target(stream.parsers, stream.parser_seeds, 1_200),
     "stream_receiver": Target(stream.receiver, stream.receiver_seeds, share=2),
     "stream_flow": Target(stream.flow, stream.flow_seeds, 1_000),
+    "carrier_parsers": Target(carrier.parsers, carrier.parser_seeds, 1_092),
+    "carrier_channel": Target(carrier.channel, carrier.channel_seeds, share=2),
     "lister": Target(exchanges.lister, exchanges.lister_seeds, 6_000),
     "announcements": Target(exchanges.announcements, exchanges.announcement_seeds, 2_000),
 }
