@@ -1,7 +1,7 @@
 """A player whose game has a server script. Usage: OPTIONS, a JSON object for `share_hosting`.
 
 It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
-and reads these commands: `status`, `kick NAME`, `hand_over NAME` and `choose NAME`.
+and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME` and `wait SECONDS`.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import threading
 
 from failover import FailoverError
 from failover.hosting import share_hosting
+from failover.hosting.script import supervisor
 
 
 def report(kind, value):
@@ -43,6 +44,8 @@ def obey(hosting):
                 "failures_survived": hosting.failures_survived,
             }
             report("status", json.dumps(status))
+        elif command == "wait":
+            supervisor.WAIT_S = float(argument)
         elif command == "choose":
             hosting.prompt.find(argument).choose()
         else:

@@ -44,6 +44,8 @@ class Client:
             assert self._reader.read() == b""
 
     def close(self):
+        with suppress(OSError):
+            self.socket.shutdown(socket.SHUT_RDWR)
         self._reader.close()
         self.socket.close()
 
@@ -64,6 +66,10 @@ class Player(Program):
         since = len(self.output)
         self.type("status")
         return json.loads(self.expect("status: (.*)\n", since)[1])
+
+    def set_wait(self, seconds):
+        self.type(f"wait {seconds}")
+        self.status()
 
     @property
     def address(self):
