@@ -5,8 +5,8 @@ encrypted UDP and elect one of them as host. A game starts with one of two packa
 
     failover.rooms     Write the rules, or move your game loop into a room, and get a lobby, seats, timers and
                        saved games. See `help(failover.rooms)` and docs/rooms/tutorial.md.
-    failover.hosting   Keep your own server and sockets, and let another player's computer take over.
-                       See `help(failover.hosting)` and docs/hosting/in-process.md.
+    failover.hosting   Keep your own server and protocol, and let another player's computer take over.
+                       See `help(failover.hosting)` and docs/hosting/server-script.md.
 
 `python -m failover --help` lists the command-line tools.
 

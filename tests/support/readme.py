@@ -1,7 +1,8 @@
-"""The README's two programs, and the two pygame programs of the guides to which it links."""
+"""The README's two programs, and the programs of the guides to which it links."""
 
 import re
 import textwrap
+from pathlib import Path
 
 from tests.support.paths import ROOT
 
@@ -14,6 +15,12 @@ def blocks(page: str) -> list[str]:
 TRIO_SERVER, GUESS = blocks("README.md")
 OWN_SERVER = blocks("docs/hosting/in-process.md")[1]
 PORTED_LOOP = blocks("docs/rooms/porting.md")[0]
+
+
+def write_script_game(folder: Path) -> None:
+    """Save the two files of the guide to server scripts."""
+    for name, source in zip(("server.py", "client.py"), blocks("docs/hosting/server-script.md"), strict=True):
+        (folder / name).write_text(source, encoding="utf-8")
 
 
 def guess_with(*attributes: str, before_closing: str = "") -> str:

@@ -69,9 +69,10 @@ PAGES = {
     ),
     "hosting": Page(
         "failover.hosting",
-        "Host migration for a game that keeps its own server and sockets. Start with"
-        " [Run a server in the player's process](../../hosting/in-process.md).",
-        "share_hosting open_hosting saved_games Hosting Computer HostUnavailable HostingEvent",
+        "Host migration for a game that keeps its own server. Start with"
+        " [Run a server script](../../hosting/server-script.md).",
+        "share_hosting open_hosting saved_games Hosting attach ServerHost Player Computer"
+        " HostUnavailable HostingEvent",
         package="failover.hosting",
     ),
     "members": Page(

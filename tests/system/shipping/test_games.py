@@ -143,3 +143,23 @@ def test_a_packed_game_opens_relative_paths_and_resumes_the_objects_of_its_scrip
     program = pack_and_unpack(tmp_path, "walk.py", "--data", "maps") / "walk"
     shutil.rmtree(tmp_path / "maps")
     assert "at 42" in run(program, cwd=tmp_path, env=environment)
+
+
+def test_a_packed_game_runs_its_server_script_and_replaces_an_unpacked_host(tmp_path):
+    readme.write_script_game(tmp_path)
+    client = tmp_path / "client.py"
+    client.write_text(f"import sys; sys.stdout.reconfigure(line_buffering=True)\n{client.read_text()}")
+    program = pack_and_unpack(tmp_path, "client.py") / "client"
+    with games() as started:
+        started.append(Game((sys.executable, "client.py"), tmp_path, "Ada", PYTHONPATH=str(ROOT)))
+        code = started[0].wait_for(r"Code: (\S+)")[1]
+        started += [Game((program,), tmp_path / "friend", name, code) for name in ("Ben", "Cyn")]
+        for game in started[1:]:
+            game.wait_for("Gold: 8")
+        (tmp_path / "server.py").unlink()
+        started[0].process.kill()
+        for game in started[1:]:
+            game.wait_for("(Ben|Cyn) is now the host.*")
+            game.wait_for(r"Gold: \d+", len(game.lines), count=3)
+            gold = [int(each[1]) for each in game.found(r"Gold: (\d+)")]
+            assert gold == list(range(1, len(gold) + 1))

@@ -16,6 +16,7 @@ from rich.console import Console
 from tests.support.paths import ROOT
 from tests.system.support.children import ChildFailed
 from tests.tools.benchmarks import (
+    carried,
     changes,
     comparison,
     core_speed,
@@ -56,6 +57,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "objects": objects.objects,
     "real-time": real_time.real_time,
     "loop": loop.loop,
+    "carried": carried.carried,
     "scale": scale.scale,
     "long-loop": long_loop.long_loop,
     "guests": guests.guests,
