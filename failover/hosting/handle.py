@@ -203,7 +203,8 @@ class Hosting:
         """With `server`, the loopback address at which the client reaches the current server, by TCP or UDP.
 
         It stays the same while the game is open. A connection belongs to one server, so reconnect when it closes.
-        After a few seconds without a server, connections are closed at once, and `prompt` explains why.
+        After a few seconds without a server, connections are closed at once, and `prompt` explains why. Once
+        the game is closed, as after a kick, they are refused.
         """
         raise UsageError('only share_hosting(..., server="server.py") has an address; otherwise, use host_address')
 

@@ -162,7 +162,9 @@ class ClientEnd:
             with suppress(OSError):  # Windows reports here that an earlier datagram had no receiver
                 data, caller = udp.recvfrom(READ_SIZE)
                 flow = self._flow_for(caller)
-                if flow is not None and self.tunnel is not None and not self.tunnel.is_closed:
+                if flow is None:
+                    self._warn(OTHER_USER)
+                elif self.tunnel is not None and not self.tunnel.is_closed:
                     self.tunnel.send_datagram(flow.number, data)
 
     def _flow_for(self, caller: Endpoint) -> _Flow | None:
@@ -170,7 +172,6 @@ class ClientEnd:
         flow = self._flows.pop(caller, None) or _Flow(next(self._flow_numbers) % 2**32, now)
         if now >= flow.trusted_until:
             if not is_same_user(caller, self.address, socket.IPPROTO_UDP):
-                self._warn(OTHER_USER)
                 return None
             flow.trusted_until = now + RECHECK_S
         self._flows[caller] = flow

@@ -105,7 +105,8 @@ class ServerHost(ABC):
         """Return the player behind a peer's address, as `accept`, `recvfrom` or `getpeername` returns it.
 
         Raises:
-            PermissionError: The library did not make this connection, or closed it long ago.
+            PermissionError: The library did not make this connection, or closed it long ago. Any local program can
+                connect, so a loop that serves all players must catch this.
         """
 
     def load(self) -> Any:
@@ -249,7 +250,11 @@ class _ChildHost(ServerHost):
             raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
         player = self._by_port.get(address[1]) if address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") else None
         if player is None:
-            raise PermissionError(f"{address[0]}:{address[1]} is not a player; clients connect to hosting.address")
+            raise PermissionError(
+                f"{address[0]}:{address[1]} is not a player, because it did not connect through hosting.address; "
+                "catch this error, and close that connection"
+            )
+        self._crashes.record_player_lookup()
         return player
 
     def _commit(self, data: bytes) -> Reply[None]:

@@ -2,16 +2,30 @@
 
 In many servers, a player's thread ends with an exception whenever that player disconnects. So only two kinds of
 threads count: the main one, and one that saves and is older than the first connection, such as a physics loop.
+
+An asyncio task counts if it keeps saving, has not asked for a player, and no other task retrieves its exception.
+Once there are players, it must also have failed for another reason than a closed connection.
 """
 
 from __future__ import annotations
 
+import re
 import sys
 import threading
+import traceback
 from collections.abc import Callable
+from contextlib import suppress
 from types import TracebackType
-from typing import Any
-from weakref import WeakSet
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary, WeakSet
+
+if TYPE_CHECKING:
+    import asyncio
+
+LOOP_SAVES_MIN = 10
+RETRIEVAL_S = 0.2
+_CONNECTION_ERROR = re.compile("Closed|Disconnect|Connection|BrokenPipe|IncompleteRead")
+"""Matches the names of such exceptions in asyncio and in WebSocket libraries."""
 
 
 class CrashWatch:
@@ -21,6 +35,8 @@ class CrashWatch:
         self._on_crash = on_crash
         self._savers: WeakSet[threading.Thread] = WeakSet()
         self._early_threads: WeakSet[threading.Thread] | None = None
+        self._task_saves: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
+        self._player_tasks: WeakSet[asyncio.Task[Any]] = WeakSet()
         self._main_hook = sys.excepthook
         self._thread_hook = threading.excepthook
         self._unraisable_hook = sys.unraisablehook
@@ -29,8 +45,18 @@ class CrashWatch:
         sys.unraisablehook = self._on_unraisable
 
     def record_save(self) -> None:
-        """Record that the calling thread saves the world."""
+        """Record that the calling thread or task saves the world."""
         self._savers.add(threading.current_thread())
+        task = _current_task()
+        if task is not None and task not in self._player_tasks:
+            count = self._task_saves[task] = self._task_saves.get(task, 0) + 1
+            if count == LOOP_SAVES_MIN:
+                task.add_done_callback(lambda _: task.get_loop().call_later(RETRIEVAL_S, self._check_task, task))
+
+    def record_player_lookup(self) -> None:
+        """Record that the calling task serves one player."""
+        if task := _current_task():
+            self._player_tasks.add(task)
 
     def record_connection(self) -> None:
         """Record that a player is about to connect."""
@@ -38,9 +64,9 @@ class CrashWatch:
             self._early_threads = WeakSet(threading.enumerate())
 
     def _on_main_error(
-        self, kind: type[BaseException], error: BaseException, traceback: TracebackType | None
+        self, kind: type[BaseException], error: BaseException, frames: TracebackType | None
     ) -> None:
-        self._main_hook(kind, error, traceback)
+        self._main_hook(kind, error, frames)
         self._on_crash(error)
 
     def _on_thread_error(self, failure: threading.ExceptHookArgs) -> None:
@@ -57,3 +83,20 @@ class CrashWatch:
         is_early = self._early_threads is None or thread in self._early_threads
         if isinstance(error, Exception) and is_early and thread in self._savers:
             self._on_crash(error)
+
+    def _check_task(self, task: asyncio.Task[Any]) -> None:
+        is_unretrieved = getattr(task, "_log_traceback", False)  # asyncio reports this only on garbage collection
+        if is_unretrieved and (error := task.exception()):
+            has_had_players = self._early_threads is not None
+            if not (has_had_players and _CONNECTION_ERROR.search(type(error).__name__)):
+                traceback.print_exception(error)
+                self._on_crash(error)
+
+
+def _current_task() -> asyncio.Task[Any] | None:
+    with suppress(
+        KeyError, AttributeError, RuntimeError
+    ):  # the script does not use asyncio, or not in this thread
+        task: asyncio.Task[Any] | None = sys.modules["asyncio"].current_task()
+        return task
+    return None

@@ -135,6 +135,7 @@ class Supervisor(Coordinator):
         finally:
             self._dialer = None
             self._stop_server()  # the next member has another history
+            self._settle()
 
     def on_event(self, event: failover.Event) -> None:
         """See `OwnServer`."""

@@ -1,0 +1,52 @@
+"""A server ends when its asyncio game loop fails, but not when a task that serves one player does."""
+
+import asyncio
+import sys
+import threading
+from contextlib import suppress
+
+import pytest
+
+from failover.hosting.script import crashes
+from failover.hosting.script.crashes import CrashWatch
+
+
+class ConnectionClosedError(Exception):
+    pass
+
+
+@pytest.mark.parametrize(
+    ("kind", "error", "is_crash"),
+    [
+        ("loop", ZeroDivisionError(), True),
+        ("loop", ConnectionClosedError(), False),
+        ("handler", ValueError(), False),
+        ("awaited", ValueError(), False),
+        ("brief", ValueError(), False),
+    ],
+)
+def test_only_a_failed_game_loop_is_a_crash(monkeypatch, kind, error, is_crash):
+    for module, hook in ((sys, "excepthook"), (sys, "unraisablehook"), (threading, "excepthook")):
+        monkeypatch.setattr(module, hook, getattr(module, hook))
+    monkeypatch.setattr(crashes, "RETRIEVAL_S", 0)
+    reported = []
+    watch = CrashWatch(reported.append)
+    watch.record_connection()
+
+    async def save_and_fail():
+        if kind == "handler":
+            watch.record_player_lookup()
+        for _ in range(1 if kind == "brief" else 100):
+            watch.record_save()
+        raise error
+
+    async def main():
+        task = asyncio.create_task(save_and_fail())
+        with suppress(ValueError):
+            await (task if kind == "awaited" else asyncio.wait([task]))
+        for _ in range(5):
+            await asyncio.sleep(0)
+        task.exception()
+
+    asyncio.run(main())
+    assert reported == [error] * is_crash
