@@ -23,7 +23,8 @@ _TCP_LISTEN = 10
 _ALL = 0xFFFF_FFFF
 _REQUEST = struct.Struct("=IHH8x BB2xI 2s2s16s16s4xII")  # nlmsghdr, inet_diag_req_v2, inet_diag_sockid
 _RESPONSE = struct.Struct("=4xH10x xB2x 48x 12xII")  # type; state; uid, inode
-_ORDINARY_UID_MIN = 1000
+_SYSTEM_UIDS = range(1000), range(60_001, 65_536)
+"""The second range holds `nobody` and the dynamic users of systemd."""
 
 
 def is_same_user(caller: Endpoint, called: Endpoint, protocol: int) -> bool:
@@ -62,7 +63,7 @@ if sys.platform == "linux":
         for process in psutil.process_iter():
             with suppress(psutil.Error):
                 uid = process.uids().real
-                if uid >= _ORDINARY_UID_MIN and uid != os.geteuid():
+                if uid != os.geteuid() and not any(uid in each for each in _SYSTEM_UIDS):
                     return True
         return False
 

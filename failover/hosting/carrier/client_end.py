@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 import socket
 from collections.abc import Callable, Collection
 from contextlib import suppress
@@ -57,6 +58,8 @@ class ClientEnd:
         self._pair.tcp.listen(socket.SOMAXCONN)
         self.address = LOOPBACK, self._pair.port
         self.tunnel: Tunnel | None = None
+        self.refused_at = -math.inf
+        """When the current server last refused a connection, unless it has accepted one since."""
         self._origins = origins
         self._is_turning_away = False
         self._changed = Signal()
@@ -71,6 +74,7 @@ class ClientEnd:
         if self.tunnel is not None:
             self.tunnel.close()
         self.tunnel = tunnel
+        self.refused_at = -math.inf
         tunnel.on_datagram = self._on_datagram
         self._is_turning_away = False
         self._changed.notify()
@@ -147,6 +151,7 @@ class ClientEnd:
             with tunnel.using(pipe):
                 tunnel.send(Frame(Kind.OPEN, pipe.connection))
                 await pipe.wait_for_answer()
+                self.refused_at = -math.inf if pipe.is_accepted else trio.current_time()
                 await pipe.run(sock, check.allows)
             if pipe.is_accepted or not tunnel.is_closed:
                 break

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import socket
 from collections import Counter, deque
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 
 import trio
@@ -69,6 +69,10 @@ class ServerEnd:
         is_open: Callable[[], bool],
     ) -> None:
         self.tunnels: dict[MemberId, Tunnel] = {}
+        self.refusal_count = 0
+        """How many connections the server has refused since it last accepted one."""
+        self.open_count = 0
+        """The number of accepted connections and of UDP sockets."""
         self._server_id = server_id
         self._address = address
         self._ports = ports
@@ -149,10 +153,13 @@ class ServerEnd:
             while True:
                 async with self._ports.reserve(tunnel.peer) as pair:
                     if await _connect(pair.tcp, self._address):
+                        self.refusal_count = 0
                         tunnel.send(Frame(Kind.ACCEPT, pipe.connection))
-                        await pipe.run(pair.tcp)
+                        with self._counting():
+                            await pipe.run(pair.tcp)
                         return
                 if trio.current_time() >= self._retry_until:
+                    self.refusal_count += 1
                     return
                 await trio.sleep(CONNECT_RETRY_S)
 
@@ -171,9 +178,18 @@ class ServerEnd:
             try:
                 async with self._ports.reserve(tunnel.peer) as pair:
                     pair.udp.connect(self._address)
-                    await flow.run(pair.udp, partial(tunnel.send_datagram, number))
+                    with self._counting():
+                        await flow.run(pair.udp, partial(tunnel.send_datagram, number))
             except OSError:  # there is no port left, but there may be one for the next datagram
                 flows.pop(number, None)
+
+    @contextmanager
+    def _counting(self) -> Iterator[None]:
+        self.open_count += 1
+        try:
+            yield
+        finally:
+            self.open_count -= 1
 
 
 async def _connect(sock: socket.socket, address: Endpoint) -> bool:

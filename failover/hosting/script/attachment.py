@@ -24,6 +24,7 @@ from failover.hosting.script import messages
 from failover.hosting.script.crashes import CrashWatch
 from failover.hosting.script.saves import Converter, Migrate, SaveQueue
 from failover.logs import player_logger
+from failover.node.runtime.process_timing import hide_from_debuggers
 from failover.rooms import Reply
 from failover.rooms.threads.worker import Worker
 from failover.worlds import NO_WORLD, show_clock
@@ -285,7 +286,9 @@ class _ChildHost(ServerHost):
                 log.exception("the library's %s thread failed", name)
                 self._send(messages.Failed(f"crashed with {describe(error)}"))
 
-        threading.Thread(target=run, name=f"failover {name}", daemon=True).start()
+        thread = threading.Thread(target=run, name=f"failover {name}", daemon=True)
+        hide_from_debuggers(thread)
+        thread.start()
 
     def _send(self, message: messages.FromChild) -> None:
         data = messages.encode(message)

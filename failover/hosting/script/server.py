@@ -21,6 +21,8 @@ from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms.protocol.view import RoomView
 
 FLUSH_TIMEOUT_S = 2.0
+FROZEN_S = 1.0
+"""After this long without an answer from the process, the tunnels fall silent, so that the players notice."""
 
 
 @ki_protected
@@ -99,6 +101,7 @@ class Server:
         if self.end is not None:
             self.served_s += step_s
             self.end.step(step_s, HostInternals(self._period.host).is_relayed)
+            self.end.flush()
         self.review_players()
 
     def review_players(self) -> None:
@@ -131,7 +134,7 @@ class Server:
                 Ports(self._announce, self._entropy),
                 self._nursery,
                 send_packets=self._send_packets,
-                is_open=self.has_lease,
+                is_open=lambda: self.has_lease() and self.unresponsive_s < FROZEN_S,
             )
             self._changed.notify()
 

@@ -44,6 +44,9 @@ WAIT_S = 3.0
 START_TIMEOUT_S = 10.0
 """How long a script may take to attach and to listen. Each failure doubles this, for a slow computer or game."""
 OPENING_TIMEOUT_S = 30.0
+CHECK_TIMEOUT_S = 60.0
+REFUSALS_MAX = 5
+"""A server that has refused this many connections in a row, and has none, has lost its listener."""
 FAILURES_MAX = 3
 """After this many failures in a row, this computer stops running the script."""
 RECOVERED_S = 30.0
@@ -107,19 +110,30 @@ class Supervisor(Coordinator):
                 self._settle()
 
     async def check_saved(self, saved: SavedWorld) -> None:
-        """See `OwnServer`. If the script does not run here, the computer that loads the world checks it."""
+        """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
         sealed = self._options.schema.codec.restore(saved).state
         with suppress(Mismatch):
             inner = unseal_untrusted(sealed, is_from_peer=saved.is_from_peer)
             self._checked = inner and inner._replace(data=b"")
+        is_older = saved.version < self._options.schema.game.version
         standby = self._standby
-        if standby is not None and standby.attached:
-            answers: list[messages.Message] = []
-            standby.on_message = answers.append
-            with trio.move_on_after(OPENING_TIMEOUT_S):
+        with trio.move_on_after(CHECK_TIMEOUT_S):
+            while is_older and standby is not None and not standby.attached and not standby.is_over:
+                await self._changed.wait()
+            if standby is not None and standby.attached:
+                answers: list[messages.Message] = []
+                standby.on_message = answers.append
                 await standby.request(messages.Check(sealed, saved.is_from_peer))
-            if answers:
-                raise WrongVersion(*answers[0])
+                if answers:
+                    raise WrongVersion(*answers[0])
+                if not standby.is_over:
+                    return
+        if is_older:
+            problem = self._failure or f"{self._command.name} has not done so in {CHECK_TIMEOUT_S:.0f} seconds"
+            raise WrongVersion(
+                f"The server must convert the saved game from version {saved.version}, but {problem}. The saved "
+                "game is unchanged."
+            )
 
     async def run(self) -> None:
         """See `OwnServer`."""
@@ -328,19 +342,19 @@ class Supervisor(Coordinator):
 
     def _check_script(self) -> None:
         server = self._server
-        factor = 2**self._failure_count
         if server is not None:
             server.step(STEP_S)
             if server.served_s >= RECOVERED_S:
                 self._failure_count = 0
-            if server.unresponsive_s >= factor * self._freeze_timeout_s:
+            if server.end is not None and server.unresponsive_s >= self._freeze_timeout_s:
                 server.process.fail("is not responding")
-                return
+            elif server.end is not None and server.end.refusal_count >= REFUSALS_MAX and not server.end.open_count:
+                server.process.fail("does not accept TCP connections on host.address")
         is_host = self.period is not None and not self.period.stop_reason and not self.link.connectivity.paused
         if not is_host or (server is not None and server.end is not None):
             return
         self._starting_s += STEP_S
-        timeout_s = factor * START_TIMEOUT_S
+        timeout_s = START_TIMEOUT_S * 2**self._failure_count
         if self._starting_s >= timeout_s and server is not None:
             server.process.fail(f"did not listen on host.address within {timeout_s:.0f} seconds")
         elif self._starting_s >= timeout_s and self._standby is not None and not self._standby.attached:
@@ -365,12 +379,15 @@ class Supervisor(Coordinator):
                 destination = Destination(host, LOOPBACK)
             notice = displayed_title(self._member.state.room.server_failure[: 2 * PROBLEM_SIZE_MAX])
             is_silent = isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= WAIT_S
+            is_silent |= self._server is not None and self._server.unresponsive_s >= WAIT_S
             problem = host_problem(host, self.link)
             if problem is not None or tunnel is not None:
                 self._settle()
             if problem is None and (is_silent or (tunnel is None and self._waiting_s >= WAIT_S)):
                 reason = f"{notice} Waiting for the server on {host.name}'s computer."
                 problem = HostUnavailable(host.name, reason.strip())
+            if not notice and trio.current_time() < self._client.refused_at + NOTICE_S:
+                notice = f"The server on {host.name}'s computer is not accepting connections."
             if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow:
                 notice = _describe_slow_link(host.name, is_relayed=tunnel.is_relayed)
         if (destination, problem, notice) != (self.destination, self.problem, self.notice):

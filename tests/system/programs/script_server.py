@@ -36,7 +36,8 @@ class Session:
             try:
                 self._player = host.player_at(self._address)
             except PermissionError:
-                self._stream.write(b'"stranger"\n')
+                with suppress(OSError):
+                    self._connection.sendall(b'"stranger"\n')
                 return
             with suppress(OSError):
                 for line in self._stream:
@@ -87,6 +88,11 @@ class Session:
     def crash(self, thread):
         doomed.add(thread)
 
+    def stop_listening(self, _):
+        doomed.add("listener")
+        socket.create_connection(host.address).close()
+        acceptor.join()
+
     def raise_here(self, _):
         raise ValueError("one player's thread has failed")
 
@@ -107,11 +113,14 @@ def answer_datagrams(udp):
 
 
 def accept(listener):
-    while True:
-        threading.Thread(target=Session(*listener.accept()).run).start()
+    with listener:
+        while "listener" not in doomed:
+            threading.Thread(target=Session(*listener.accept()).run).start()
 
 
 if __name__ == "__main__":
+    if FAULT == "import":
+        raise ImportError("no module")
     if FAULT == "stuck":
         print("stuck:", os.getpid())
         time.sleep(600)
@@ -130,7 +139,8 @@ if __name__ == "__main__":
     udp.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 256_000)
     udp.bind(address)
     threading.Thread(target=answer_datagrams, args=[udp]).start()
-    threading.Thread(target=accept, args=[socket.create_server(address)]).start()
+    acceptor = threading.Thread(target=accept, args=[socket.create_server(address)])
+    acceptor.start()
     while "main" not in doomed:
         time.sleep(0.02)
     raise LookupError("the main loop broke")

@@ -159,7 +159,7 @@ def test_a_packed_game_runs_its_server_script_and_replaces_an_unpacked_host(tmp_
         (tmp_path / "server.py").unlink()
         started[0].process.kill()
         for game in started[1:]:
-            game.wait_for("(Ben|Cyn) is now the host.*")
+            game.wait_for(".*(Ben|Cyn) is now the host.*")
             game.wait_for(r"Gold: \d+", len(game.lines), count=3)
             gold = [int(each[1]) for each in game.found(r"Gold: (\d+)")]
             assert gold == list(range(1, len(gold) + 1))

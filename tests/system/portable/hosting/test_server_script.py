@@ -175,6 +175,33 @@ def test_a_server_that_fails_everywhere_is_no_longer_restarted(game, names):
     assert [each.output.count("started as ") for each in players] == [3] * len(names)
 
 
+def test_a_server_without_a_listener_is_reported_and_then_replaced(game):
+    ada = game.start("Ada")
+    served = ada.connect()
+    served.ask("add first")
+    served.ask("stop_listening")
+    ada.connect().wait_until_closed()
+    ada.expect("prompt: The server on Ada's computer is not accepting connections")
+    assert served.ask("add second") == ["first", "second"]
+
+    ada.clients.remove(served)
+    served.close()
+    assert ada.ask("add third") == ["first", "second", "third"]
+    ada.expect("script_server.py does not accept TCP connections")
+
+
+@pytest.mark.long
+def test_a_frozen_server_is_reported_to_every_player_and_then_replaced(game):
+    ada, ben = (game.start(name, poll_timeout_s=12) for name in ("Ada", "Ben"))
+    assert wait_until_safe(ada, ben) is ada
+    ben.ask("add before")
+    psutil.Process(ben.ask("status")["pid"]).suspend()
+    for player in (ada, ben):
+        player.expect("prompt: Waiting for the server on Ada's computer")
+    assert ben.ask("add after") == ["before", "after"]
+    ben.expect("script_server.py is not responding")
+
+
 @pytest.mark.long
 def test_a_server_that_never_listens_is_reported(game):
     ada = game.start("Ada", {"SCRIPT_FAULT": "deaf"})
@@ -196,6 +223,9 @@ def test_a_new_version_migrates_its_save_once_and_a_faulty_one_leaves_it_unchang
     faulty = game.launch("Ada", {"SCRIPT_FAULT": "migrate"}, version=3)
     faulty.expect("WrongVersion: .* from version 1 .* migrate raised KeyError: 'gold'. Correct migrate.")
     assert faulty.finish() == 1
+    broken = game.launch("Ada", {"SCRIPT_FAULT": "import"}, version=3)
+    broken.expect("WrongVersion: .* script_server.py exited with status 1 before it called attach")
+    assert broken.finish() == 1
     for _ in range(2):
         ada = game.start("Ada", version=2)
         assert ada.ask("add second") == ["first", "migrated-from-1", "second"]
