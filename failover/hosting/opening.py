@@ -7,6 +7,7 @@ import inspect
 import math
 import os
 from collections.abc import AsyncIterator, Callable, Sequence
+from concurrent.futures import wait
 from contextlib import ExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any
@@ -19,6 +20,7 @@ from failover.hosting.handle import Hosting
 from failover.hosting.script.command import find_command
 from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.script_handle import ScriptHosting
+from failover.node.runtime.loop_thread import CTRL_C_POLL_S
 from failover.rooms import Room, SavedRoom, saved_rooms, tryout
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema
@@ -96,7 +98,8 @@ def share_hosting(
     if isinstance(wanted.own_server, Supervisor):
         with ExitStack() as on_interrupt:
             on_interrupt.enter_context(hosting)
-            wanted.own_server.settled.result()
+            while not wanted.own_server.settled.done():  # on Windows, Ctrl+C cannot interrupt a longer wait
+                wait([wanted.own_server.settled], CTRL_C_POLL_S)
             on_interrupt.pop_all()
     return hosting
 
