@@ -15,7 +15,7 @@ from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
 from tests.system.network.support.namespaces import call_inside, inside, run
 from tests.system.network.support.relayed_cluster import RelayProcess
-from tests.system.support.script_game import ScriptGame, wait_until_gone, wait_until_safe
+from tests.system.support.script_game import ScriptGame, wait_until_gone, wait_until_hosting
 
 NAMES = ("Ada", "Ben", "Cyn")
 ONLY_REPLIES = """
@@ -44,7 +44,7 @@ def start(game, name, namespace, **options):
 
 def gather(game, namespaces, **options):
     players = [start(game, name, each, **options) for name, each in zip(NAMES, namespaces, strict=False)]
-    assert wait_until_safe(*players) is players[0]
+    wait_until_hosting(*players)
     for player in players:
         player.ask(f"add {player.name}")
     return players
@@ -148,6 +148,7 @@ def test_the_server_of_a_frozen_host_neither_saves_nor_answers_when_it_wakes(lan
     server = psutil.Process(ada.ask("status")["pid"])
     own = ada.clients[-1]
     ada.send_signal(signal.SIGSTOP)
+    wait_for(lambda: psutil.Process(ada.pid).status() == psutil.STATUS_STOPPED)  # other threads run until then
     own.send("add stale")
     assert ben.ask("add fresh")[-1] == "fresh"
     wait_for(lambda: cyn.ask("status")["pid"] != server.pid)

@@ -135,6 +135,19 @@ def wait_until_safe(*players):
     return wait_for(find_host, "the players to become voters")
 
 
+def wait_until_hosting(first, *others):
+    """Like `wait_until_safe`, with `first` as the host. A very busy computer can cause an election at any time."""
+
+    def is_hosting():
+        host = wait_until_safe(first, *others)
+        assert "server has stopped" not in first.output, first.output
+        if host is not first:
+            host.type(f"hand_over {first.name}")
+        return host is first
+
+    wait_for(is_hosting, f"{first.name} to become the host")
+
+
 def wait_until_gone(processes):
     def is_gone(process):
         with suppress(psutil.NoSuchProcess):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.support.waiting import wait_for
-from tests.system.support.script_game import ScriptGame, wait_until_safe
+from tests.system.support.script_game import ScriptGame, wait_until_hosting
 
 MODEL = """
 import time
@@ -56,7 +56,7 @@ def test_objects_globals_and_the_clock_survive_a_killed_host(tmp_path):
     (folder / "server.py").write_text(SERVER)
     with ScriptGame(bind="127.0.0.1", server=str(folder / "server.py")) as game:
         ada, ben = game.start("Ada"), game.start("Ben")
-        assert wait_until_safe(ada, ben) is ada
+        wait_until_hosting(ada, ben)
         before = ben.ask("fire")
         (fired_at,) = before["fired"]
         assert 0 < fired_at <= before["now"] < 3_600

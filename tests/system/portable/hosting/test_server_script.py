@@ -13,7 +13,7 @@ import pytest
 from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.program import Program
-from tests.system.support.script_game import PROGRAMS, Client, ScriptGame, wait_until_gone, wait_until_safe
+from tests.system.support.script_game import PROGRAMS, Client, ScriptGame, wait_until_gone, wait_until_hosting
 
 
 @pytest.fixture
@@ -40,7 +40,7 @@ def exchange_datagram(player, data):
 
 def test_play_continues_after_the_host_is_killed_and_when_it_returns(game):
     ada, ben, cyn = players = [game.start(name) for name in ("Ada", "Ben", "Cyn")]
-    assert wait_until_safe(*players) is ada
+    wait_until_hosting(*players)
     for player in players:
         player.ask(f"add {player.name}")
     ada_id = ada.status()["id"]
@@ -68,7 +68,7 @@ def test_play_continues_after_the_host_is_killed_and_when_it_returns(game):
 
 def test_a_host_that_quits_keeps_the_last_save_and_all_seats(game):
     ada, ben = game.start("Ada"), game.start("Ben")
-    assert wait_until_safe(ada, ben) is ada
+    wait_until_hosting(ada, ben)
     ben.ask("add Ben")
     ada.ask("add Ada")
     descendants = ada.descendants()
@@ -103,7 +103,7 @@ def test_bytes_arrive_intact_at_a_slow_reader_and_after_a_half_close(game):
 
 def test_the_server_sees_the_end_of_a_player_who_crashes_or_is_kicked(game):
     ada, ben, cyn = players = [game.start(name) for name in ("Ada", "Ben", "Cyn")]
-    assert wait_until_safe(*players) is ada
+    wait_until_hosting(*players)
     for player in players:
         player.ask(f"add {player.name}")
 
@@ -111,7 +111,7 @@ def test_the_server_sees_the_end_of_a_player_who_crashes_or_is_kicked(game):
     cyn.clients[-1].wait_until_closed()
     cyn.expect("prompt: You were removed")
     wait_for(lambda: ada.ask("status")["seats"] == ["Ada", "Ben"])
-    wait_until_safe(ada, ben)
+    wait_until_hosting(ada, ben)
     ben.kill()
     wait_for(lambda: ada.ask("status")["seats"] == ["Ada"])
     wait_for(lambda: ada.ask("status")["players"] == ["Ada"])
@@ -143,7 +143,7 @@ def test_only_players_get_in(game):
 )
 def test_a_failing_server_gives_up_the_role_and_the_players_see_why(game, request_, reason):
     ada, ben = game.start("Ada"), game.start("Ben")
-    assert wait_until_safe(ada, ben) is ada
+    wait_until_hosting(ada, ben)
     ben.ask("add before")
     pid = ben.ask("status")["pid"]
     doomed = ada.connect()
@@ -193,7 +193,7 @@ def test_a_server_without_a_listener_is_reported_and_then_replaced(game):
 @pytest.mark.long
 def test_a_frozen_server_is_reported_to_every_player_and_then_replaced(game):
     ada, ben = (game.start(name, poll_timeout_s=12) for name in ("Ada", "Ben"))
-    assert wait_until_safe(ada, ben) is ada
+    wait_until_hosting(ada, ben)
     ben.ask("add before")
     psutil.Process(ben.ask("status")["pid"]).suspend()
     for player in (ada, ben):
