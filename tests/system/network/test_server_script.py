@@ -120,8 +120,11 @@ def test_a_short_stall_keeps_the_server_and_a_long_one_ends_it_before_its_connec
 
     for player in (ada, ben):
         player.set_wait(DEADLINE_S)  # however busy this computer is, the first stall is short
+    saver = ada.connect()
+    saver.ask("status")
     since = len(ada.output)
-    lan.drop_outgoing(1)
+    lan.drop_incoming(1, [0])
+    saver.send("add pending")  # this makes Ada's log the longer one, so only she can win the next election
     ada.expect("Paused", since)
     own.send("status")
     remote.send("add stalled")
@@ -129,8 +132,9 @@ def test_a_short_stall_keeps_the_server_and_a_long_one_ends_it_before_its_connec
     with pytest.raises(TimeoutError):  # without the lease, even the host's own player gets no answer
         own.socket.recv(1, socket.MSG_PEEK)
     own.socket.settimeout(DEADLINE_S)
-    lan.restore_outgoing(1)
-    assert remote.receive() == ["Ada", "Ben", "stalled"]
+    lan.drop_incoming(1, [])
+    assert saver.receive() == ["Ada", "Ben", "pending"]
+    assert remote.receive() == ["Ada", "Ben", "pending", "stalled"]
     assert own.receive()["pid"] == server.pid
 
     ada.set_wait(WAIT_S)
@@ -140,7 +144,7 @@ def test_a_short_stall_keeps_the_server_and_a_long_one_ends_it_before_its_connec
     wait_until_gone([server])
     lan.restore_outgoing(1)
     assert ben.ask("status")["seats"] == ["Ada", "Ben"]
-    assert ada.ask("add resumed") == ["Ada", "Ben", "stalled", "resumed"]
+    assert ada.ask("add resumed") == ["Ada", "Ben", "pending", "stalled", "resumed"]
 
 
 def test_the_server_of_a_frozen_host_neither_saves_nor_answers_when_it_wakes(lan, game):
