@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import random
 import socket
 import sys
@@ -22,6 +23,11 @@ def game(relaxed_timing):
         yield game
 
 
+@pytest.fixture
+def process_table(require):
+    require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
+
+
 def exchange_datagram(player, data):
     """Return the server's answer, which UDP can lose."""
 
@@ -38,6 +44,7 @@ def exchange_datagram(player, data):
         return wait_for(attempt, "a datagram")
 
 
+@pytest.mark.usefixtures("process_table")
 def test_play_continues_after_the_host_is_killed_and_when_it_returns(game):
     ada, ben, cyn = players = [game.start(name) for name in ("Ada", "Ben", "Cyn")]
     wait_until_hosting(*players)
@@ -66,6 +73,7 @@ def test_play_continues_after_the_host_is_killed_and_when_it_returns(game):
     assert "Traceback" not in ada.output + ben.output + cyn.output
 
 
+@pytest.mark.usefixtures("process_table")
 def test_a_host_that_quits_keeps_the_last_save_and_all_seats(game):
     ada, ben = game.start("Ada"), game.start("Ben")
     wait_until_hosting(ada, ben)
@@ -191,6 +199,7 @@ def test_a_server_without_a_listener_is_reported_and_then_replaced(game):
 
 
 @pytest.mark.long
+@pytest.mark.usefixtures("process_table")
 def test_a_frozen_server_is_reported_to_every_player_and_then_replaced(game):
     ada, ben = (game.start(name, poll_timeout_s=12) for name in ("Ada", "Ben"))
     wait_until_hosting(ada, ben)
@@ -208,6 +217,7 @@ def test_a_server_that_never_listens_is_reported(game):
     ada.expect("prompt: .*script_server.py did not listen on host.address within 10 seconds")
 
 
+@pytest.mark.usefixtures("process_table")
 def test_a_script_that_is_stuck_before_attach_ends_with_its_player(game):
     ada = game.launch("Ada", {"SCRIPT_FAULT": "stuck"})
     script = psutil.Process(int(ada.expect(r"stuck: (\d+)\s")[1]))

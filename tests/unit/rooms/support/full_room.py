@@ -21,4 +21,6 @@ def with_later_fields(room):
         constants=b"cards",
         branch=b"branch",
         input_revision=3,
+        server_id=b"server",
+        server_failure="It crashed.",
     )
