@@ -6,9 +6,10 @@ import math
 import re
 import threading
 from collections import deque
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import cached_property
 from typing import Any, Self
 
 from failover import (
@@ -65,6 +66,10 @@ HostingEvent = (
 """Any event that `Hosting.poll` returns. `str(event)` is a sentence for the player."""
 
 
+class _NoAddress(UsageError, AttributeError):
+    """Lets `hasattr` and `getattr` treat `Hosting.address` as missing."""
+
+
 class Hosting:
     """This computer's part in hosting a game. `share_hosting` and `open_hosting` return one.
 
@@ -84,6 +89,7 @@ class Hosting:
         """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
         self._loaded: Period | None = None
         self._unread: deque[HostingEvent] = deque()
+        self._listeners: tuple[Callable[[Sequence[HostingEvent]], object], ...] = ()
         self._is_prompt_used = False
         self._logged: set[HostUnavailable] = set()
         self._save_errors: set[str] = set()
@@ -125,6 +131,10 @@ class Hosting:
     def events(self) -> AsyncIterator[HostingEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
         return EventIterator(self._take_events, self._link, self._unread)
+
+    def add_listener(self, listener: Callable[[Sequence[HostingEvent]], object]) -> None:
+        """Also pass the events of `poll` and `events` to a function; see `Room.add_listener`."""
+        self._listeners += (listener,)
 
     def load(self) -> Any:
         """Return a new copy of the saved world, or None if nothing was ever saved. Call it on each `BecomeHost`.
@@ -198,7 +208,7 @@ class Hosting:
         """
         return self._room.hand_over(player)
 
-    @property
+    @cached_property  # unlike a property, this lets a program assign an `address` of its own
     def address(self) -> tuple[str, int]:
         """With `server`, the loopback address at which the client reaches the current server, by TCP or UDP.
 
@@ -206,7 +216,7 @@ class Hosting:
         After a few seconds without a server, connections are closed at once, and `prompt` explains why. Once
         the game is closed, as after a kick, they are refused.
         """
-        raise UsageError('only share_hosting(..., server="server.py") has an address; otherwise, use host_address')
+        raise _NoAddress('only share_hosting(..., server="server.py") has an address; otherwise, use host_address')
 
     @property
     def host_name(self) -> str:
@@ -364,8 +374,12 @@ class Hosting:
             self._is_closed = True
         if self._is_closed:
             self._problem = None
-            return [*self._stop_serving(), *notices]
-        return [*self._follow_role(), *notices]
+            events: list[HostingEvent] = [*self._stop_serving(), *notices]
+        else:
+            events = [*self._follow_role(), *notices]
+        for listener in self._listeners:
+            listener(events)
+        return events
 
     def _follow_role(self) -> list[HostingEvent]:
         self._check_lease()

@@ -148,7 +148,7 @@ def _room_options(
         attributes["migrate"] = staticmethod(migrate)
     game = game_class(game_id, state_types=state_types, max_players=max_players, **attributes)
     schema = Schema(game, has_own_server=True, has_script=server is not None)
-    if tryout.is_active():
+    if tryout.is_tryout():
         poll_timeout_s = math.inf  # for breakpoints
     if server is None:
         if origins:

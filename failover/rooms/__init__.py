@@ -75,11 +75,12 @@ from failover.rooms.game import (
     timer,
 )
 from failover.rooms.local import LocalRoom
-from failover.rooms.opening import create_room, join_room, list_rooms, open_room, resume_room
+from failover.rooms.opening import GameTypes, create_room, join_room, list_rooms, open_room, resume_room
 from failover.rooms.player.computers import Computer
 from failover.rooms.reply import Reply
 from failover.rooms.room import Room
 from failover.rooms.saved import SavedRoom, saved_rooms
+from failover.rooms.tryout import is_tryout
 from failover.worlds.declarations import adapter, room_clock, static, stored, transient
 
 __all__ = [
@@ -90,6 +91,7 @@ __all__ = [
     "Game",
     "GameContext",
     "GameEvent",
+    "GameTypes",
     "HostMigrated",
     "InvalidMove",
     "LocalRoom",
@@ -117,6 +119,7 @@ __all__ = [
     "action",
     "adapter",
     "create_room",
+    "is_tryout",
     "join_room",
     "list_rooms",
     "lobby_move",

@@ -164,6 +164,8 @@ class HostMigrated(_Rewordable):
 
     name: str
     """The name of the player whose computer is now the host."""
+    cause: str = field(default="", compare=False, repr=False)
+    """What happened to the previous host: "crashed", "silent" or "handed over"; see `HostChanged.cause`."""
 
     def __str__(self) -> str:
         return self._text or f"{self.name} is now the host."

@@ -206,7 +206,7 @@ def room_options(
         name = target.name
     if target is None and looks_like_code(str(name)):
         log.warning("starting a new game as a player named %s; to join a game, give your name and the code", name)
-    if tryout.is_active():
+    if tryout.is_tryout():
         schema = schema.with_sampled_checks()
     return RoomOptions(
         schema=schema,
@@ -222,7 +222,7 @@ def room_options(
 @asynccontextmanager
 async def _open_session(options: RoomOptions) -> AsyncIterator[Session]:
     own_server = nullcontext() if options.own_server is None else options.own_server.opened(options)
-    open_one = tryout.open_tryout_session if tryout.is_active() else open_session
+    open_one = tryout.open_tryout_session if tryout.is_tryout() else open_session
     async with own_server, open_one(options) as session:
         yield session
 

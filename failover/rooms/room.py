@@ -6,7 +6,7 @@ import io
 import math
 import threading
 from collections import deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from types import GenericAlias
@@ -72,6 +72,7 @@ class Room(Generic[View, Lobby, Live]):
         """The events that `events` has polled but not yet yielded."""
         self._notices: list[RoomEvent] = []
         """The library's events that are waiting for the frame to advance."""
+        self._listeners: tuple[Callable[[Sequence[RoomEvent]], object], ...] = ()
         self._polling_thread: int | None = None
         self._interruption = link.connectivity.status
         self._refresh()
@@ -103,6 +104,13 @@ class Room(Generic[View, Lobby, Live]):
     def events(self) -> AsyncIterator[RoomEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
         return EventIterator(self._take_events, self._link, self._unread)
+
+    def add_listener(self, listener: Callable[[Sequence[RoomEvent]], object]) -> None:
+        """Also pass the events of `poll` and `events` to a function, so that an overlay need not take them.
+
+        The polling thread calls it after each update of the room's properties, even if there are no events.
+        """
+        self._listeners += (listener,)
 
     @property
     def view(self) -> View | None:
@@ -619,8 +627,12 @@ class Room(Generic[View, Lobby, Live]):
         with self._lock:
             events, state_changed = self._reader.take()
         if notices and isinstance(notices[-1], RoomClosed):  # no event may follow this one
-            return [*events, *notices[:-1], *state_changed, notices[-1]]
-        return [*events, *notices, *state_changed]
+            events = [*events, *notices[:-1], *state_changed, notices[-1]]
+        else:
+            events = [*events, *notices, *state_changed]
+        for listener in self._listeners:
+            listener(events)
+        return events
 
 
 class EventIterator(Generic[_Event]):

@@ -73,8 +73,8 @@ class Tryout:
         return any((self.folder / self.name).glob("*/*.json"))
 
 
-def is_active() -> bool:
-    """Return whether `failover try` has started this process."""
+def is_tryout() -> bool:
+    """Return whether `failover try` has started this process. A menu should then open a room without asking."""
     return bool(os.environ.get(VARIABLE))
 
 

@@ -32,7 +32,7 @@ class Converter:
     def __init__(self, state_types: Sequence[object], version: int, migrate: Migrate | None) -> None:
         game = game_class("server", state_types=state_types, version=version)
         self.codec = new_codec(replace(model_of(game, is_live=True), name="attach"))
-        self.live = LiveWorld(self.codec, new_observer(self.codec, samples=tryout.is_active()))
+        self.live = LiveWorld(self.codec, new_observer(self.codec, samples=tryout.is_tryout()))
         self._version = version
         self._migrate = migrate
 

@@ -104,9 +104,9 @@ class Connectivity:
             case failover.HostChanged():
                 self._latest_host = event
                 if event.is_for_fitness:
-                    self._notifier.notify(HostMigrated(event.name)._reword(str(event)))
+                    self._notifier.notify(HostMigrated(event.name, event.cause)._reword(str(event)))
                 elif event.cause != "founded":
-                    self._notifier.notify(HostMigrated(event.name))
+                    self._notifier.notify(HostMigrated(event.name, event.cause))
             case failover.StateDiverged() if not self._is_out_of_sync:
                 self._is_out_of_sync = True
                 self._notifier.notify(OutOfSync())
