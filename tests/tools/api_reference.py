@@ -54,6 +54,7 @@ class Page:
     """Whether only the library creates these objects, in which case the defaults of their fields are omitted."""
 
 
+FRONT_ENDS = {"pygame": "pygame and pygame-ce", "pyglet": "pyglet and arcade", "terminal": "a terminal"}
 PAGES = {
     "rooms": Page(
         "failover.rooms",
@@ -61,7 +62,8 @@ PAGES = {
         " [tutorial](../../rooms/tutorial.md). The package also exports `FailoverError` and `Computer`.",
         "Game move lobby_move tick timer action Action adapter transient stored static room_clock"
         " InvalidMove GameContext Player RoomHost create_room join_room"
-        " resume_room open_room list_rooms saved_rooms SavedRoom Room Reply StateChanged PhaseChanged GameEvent"
+        " resume_room open_room list_rooms saved_rooms SavedRoom is_tryout GameTypes Room Reply"
+        " StateChanged PhaseChanged GameEvent"
         " EventsMissed PlayerChanged SeatRequested SeatMoved MoveRejected RulesFailed HostMigrated"
         " ReachChanged Paused Resumed Split"
         " SplitEnded MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
@@ -75,6 +77,22 @@ PAGES = {
         " HostUnavailable HostingEvent",
         package="failover.hosting",
     ),
+    "ui": Page(
+        "failover.ui",
+        "The theme of the ready-made screens, and the models for screens of your own. Start with"
+        " [Add the screens](../../screens.md).",
+        "Theme OverlayModel OverlayState PlayerRow LobbyAction StartModel Launcher",
+        package="failover.ui",
+    ),
+    **{
+        f"ui-{front_end}": Page(
+            f"failover.ui.{front_end}",
+            f"The [ready-made screens](../../screens.md) for {toolkits}.",
+            "start_screen Overlay",
+            package=f"failover.ui.{front_end}",
+        )
+        for front_end, toolkits in FRONT_ENDS.items()
+    },
     "members": Page(
         "Members",
         "Functions that open a member, and the member's methods.",
@@ -249,7 +267,8 @@ class Reference:
 
     def _class(self, page: str, name: str, item: griffe.Class) -> Iterator[str]:
         makes = item.members.get("__init__")
-        if makes is not None and makes.docstring and len(makes.parameters) > 1:
+        has_arguments = item.docstring is not None and "Args:" in item.docstring.value
+        if makes is not None and (makes.docstring or has_arguments) and len(makes.parameters) > 1:
             yield self._signature(name, makes)
         yield from self._text(page, name, item)
         fields = [each for each in _members(item) if each.is_attribute]

@@ -18,6 +18,7 @@ import failover.hosting
 import failover.machines
 import failover.rooms
 import failover.testing
+import failover.ui
 import failover.worlds
 from tests.support.paths import ROOT
 from tests.unit.repository.support.syntax import parse, walk
@@ -64,6 +65,12 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.runtime.signals",
         "failover.node.runtime.trio_tools",
     ),
+    "ui": (
+        "failover.ui",
+        "failover.encoding.text_order",
+        *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
+        *(f"failover.hosting.{name}" for name in failover.hosting.__all__),
+    ),
     "sidecar": (
         "failover.sidecar",
         "failover.machines",
@@ -83,6 +90,10 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
 SHARED_WITH_THE_GAME = {
     ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game"),
+    *(
+        ("demo_game/window/drawing/text_order.py", f"failover.encoding.text_order.{name}")
+        for name in ("MIRRORED", "has_right_to_left", "reorder")
+    ),
     ("demo_game/window/party/window.py", "failover.node.hosting.keep_awake.keeping_awake"),
 }
 """The game's only private imports, each of which avoids a second copy of the library's code."""
@@ -101,6 +112,7 @@ PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 # A simulated room has no thread of its own, so the waits between real threads use real time.
 # The warning about a slow loop compares real processor times, and the checks of `failover try` limit their own.
 # A server script's process has no member, and the owner of a local socket is a fact about the real system.
+# The screens time their notices and animations for a real player.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
@@ -125,6 +137,9 @@ KNOW_THE_WORLD = {
         "hosting/carrier/callers",
         "hosting/script/attachment",
         "hosting/script/saves",
+        "ui/pygame",
+        "ui/pyglet",
+        "ui/terminal",
         "service/command_supervisor",
         "net/sockets",
         "net/interfaces",
@@ -215,6 +230,7 @@ def breaks(path: str, source: str) -> list[str]:
     if ast.get_docstring(tree) is None:
         found.append("missing module docstring")
     is_window = parts[0] == "demo_game" and parts[1].startswith("window")
+    is_window |= path == "failover/ui/pyglet.py"
     found += [f"{name} outside the window" for name in imported(tree) if within(name, "pyglet") and not is_window]
     if parts[:2] == ("failover", "raft"):
         found += core_breaks(tree)
@@ -275,7 +291,7 @@ def undocumented(name: str, thing: object) -> Iterator[str]:
 
 
 def test_every_public_name_is_documented():
-    doors = (failover, failover.hosting, failover.machines, failover.rooms, failover.testing)
+    doors = (failover, failover.hosting, failover.machines, failover.rooms, failover.testing, failover.ui)
     missing = [text for door in doors for name in door.__all__ for text in undocumented(name, getattr(door, name))]
     assert missing == []
 
@@ -305,6 +321,8 @@ def test_every_public_name_is_documented():
         ("failover/hosting/handle.py", "from failover.worlds.graph_codec import GraphCodec"),
         ("failover/worlds/codec.py", "from failover.rooms.game import Game"),
         ("failover/monitor/page.py", "import pyglet"),
+        ("failover/ui/layout.py", "import pyglet"),
+        ("failover/ui/launcher.py", "from failover.rooms.saved import all_rooms"),
         ("failover/machines/queue.py", "from failover.state.replica import Replica"),
         ("failover/machines/queue.py", "import failover.net.peers"),
         ("failover/service/gate.py", "from failover.node.status import Status"),

@@ -16,6 +16,7 @@ GENERATED = {DOCS / "reference" / "commands.md", *DOCS.glob("reference/api/*.md"
 MANUAL = sorted({ROOT / "README.md", *DOCS.rglob("*.md")} - GENERATED - set(DOCS.glob("contributing/*.md")))
 SAMPLES = {
     "system/shipping/games.py": {"engines/godot": 1, "engines/node": 1, "engines/unity": 1},
+    "system/ui/test_screens_guide.py": {"screens": 4},
     "system/browser/test_guest_manual.py": {"rooms/phones": 4},
     "system/processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
     "system/processes/test_low_level_guides.py": {

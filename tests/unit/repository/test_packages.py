@@ -14,7 +14,7 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
-    " member member_thread witness __init__ machines http worlds rooms hosting testing service sidecar"
+    " member member_thread witness __init__ machines http worlds rooms hosting ui testing service sidecar"
     " cli __main__",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
@@ -33,6 +33,8 @@ ORDERS = {
     " server_end __init__",
     "failover.hosting.script": "messages saves crashes attachment command containment process server dialer"
     " supervisor __init__",
+    "failover.ui": "launcher start_model overlay_model terminal theme layout screen start_view overlay_view pygame"
+    " pyglet __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

@@ -1,0 +1,26 @@
+"""Ready-made screens for joining a game and for waiting in it. Import the front end for your toolkit:
+
+    from failover.ui.pygame import Overlay, start_screen  # or failover.ui.pyglet, or failover.ui.terminal
+
+This module has the `Theme`, and the models from which you can draw screens of your own. The package uses only the
+library's public API. Each module imports only those listed above it:
+
+    launcher.py         opens games in the background, and remembers the player's name
+    start_model.py      what a start screen shows
+    overlay_model.py    what an overlay shows
+    terminal.py         the front end for a terminal
+    theme.py            colors and fonts
+    layout.py           arranges boxes, text and buttons on cards
+    screen.py           the mouse and keyboard handling that both screens share
+    start_view.py       lays out a start screen in a window, and edits its fields
+    overlay_view.py     lays out an overlay in a window, and decides which input it takes
+    pygame.py           draws the cards and translates the input for pygame
+    pyglet.py           does the same for pyglet and arcade
+"""
+
+from failover.ui.launcher import Launcher
+from failover.ui.overlay_model import LobbyAction, OverlayModel, OverlayState, PlayerRow
+from failover.ui.start_model import StartModel
+from failover.ui.theme import Theme
+
+__all__ = ["Launcher", "LobbyAction", "OverlayModel", "OverlayState", "PlayerRow", "StartModel", "Theme"]

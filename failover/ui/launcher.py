@@ -1,0 +1,107 @@
+"""Does the I/O of a start screen: opens games in the background, lists the saved ones, and stores the name."""
+
+from __future__ import annotations
+
+import os
+import re
+import threading
+from concurrent.futures import Future, InvalidStateError
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, TypeVar
+
+import platformdirs
+
+from failover import UsageError
+from failover.hosting import Hosting, saved_games, share_hosting
+from failover.rooms import Room, SavedRoom, create_room, join_room, resume_room, saved_rooms
+
+View = TypeVar("View")
+Lobby = TypeVar("Lobby")
+Live = TypeVar("Live")
+OpenGame = Room[Any, Any, Any] | Hosting
+Target = str | SavedRoom | None
+"""A code or a ticket, a saved game, or None for a new game."""
+
+
+class Launcher:
+    """Opens one kind of game for a `StartModel`.
+
+    Args:
+        game: Your `Game` subclass for a room, or the `game_id` for `share_hosting`.
+        options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
+    """
+
+    def __init__(self, game: type[Any] | str, **options: Any) -> None:
+        if options.keys() & {"name", "code"}:
+            raise UsageError("the start screen asks the player for the name and the code; omit name= and code=")
+        self._game = game
+        self._options = options
+        self._threads: dict[Target, threading.Thread] = {}
+
+    @property
+    def title(self) -> str:
+        """A title that is made from the name of the game's class, or from the end of its ID."""
+        if isinstance(self._game, str):
+            return re.sub(r"[-_]", " ", self._game.rpartition(".")[2]).title()
+        return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", self._game.__name__)
+
+    def list_saved(self) -> list[SavedRoom]:
+        """Return the games that this computer can resume, newest first."""
+        if isinstance(self._game, str):
+            return saved_games(self._game, version=self._options.get("version", 1))
+        return saved_rooms(self._game)
+
+    def load_name(self) -> str:
+        """Return the name that the player last used in any game, or ""."""
+        try:
+            return _name_file().read_text(encoding="utf-8-sig").strip()
+        except (OSError, UnicodeError):
+            return ""
+
+    def save_name(self, name: str) -> None:
+        """Remember the player's name. If that fails, the player only has to type it again."""
+        with suppress(OSError):
+            _name_file().parent.mkdir(parents=True, exist_ok=True)
+            _name_file().write_text(name, encoding="utf-8")
+
+    def open(self, name: str, target: Target) -> OpenGame:
+        """Open a game, and block until it is open."""
+        if isinstance(self._game, str):
+            return share_hosting(self._game, name=name, code=target, **self._options)
+        if target is None:
+            return create_room(self._game, name=name, **self._options)
+        options = {key: value for key, value in self._options.items() if key != "listed"}
+        if isinstance(target, SavedRoom):
+            return resume_room(self._game, target, **options)
+        return join_room(self._game, target, name=name, **options)
+
+    def start_opening(self, name: str, target: Target) -> Future[OpenGame]:
+        """Call `open` in a thread. If the future is canceled first, the game is closed as soon as it opens."""
+        opened: Future[OpenGame] = Future()
+        earlier = self._threads.get(target)
+
+        def run() -> None:
+            if earlier is not None:
+                earlier.join()  # a canceled attempt may still hold the saved game, or be taking a seat
+            if opened.cancelled():
+                return
+            try:
+                game = self.open(name, target)
+            except Exception as error:
+                with suppress(InvalidStateError):
+                    opened.set_exception(error)
+                return
+            try:
+                opened.set_result(game)
+            except InvalidStateError:
+                game.close()
+
+        self._threads[target] = threading.Thread(target=run, name="failover launcher", daemon=True)
+        self._threads[target].start()
+        return opened
+
+
+def _name_file() -> Path:
+    folder = os.environ.get("FAILOVER_ROOMS") or platformdirs.user_data_path("failover-rooms", appauthor=False)
+    return Path(folder) / "player-name.txt"

@@ -1,0 +1,285 @@
+"""Decides what an overlay shows, whichever toolkit draws it. It does no I/O, and has no clock."""
+
+from __future__ import annotations
+
+import re
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import Any
+
+from failover import Epoch, HostChanged, MemberId, Prompt, fingerprint
+from failover.hosting import Hosting
+from failover.rooms import (
+    Computer,
+    EventsMissed,
+    HostMigrated,
+    MoveRejected,
+    MovesDiscarded,
+    OutOfSync,
+    PhaseChanged,
+    Player,
+    PlayerChanged,
+    ReachChanged,
+    Reply,
+    Resumed,
+    Room,
+    RulesFailed,
+    SeatMoved,
+    SeatRequested,
+    SplitEnded,
+)
+
+NOTICES_MAX = 64
+_SHOWN_AS_THEY_ARE = (
+    MoveRejected
+    | MovesDiscarded
+    | OutOfSync
+    | PlayerChanged
+    | ReachChanged
+    | Resumed
+    | RulesFailed
+    | SeatMoved
+    | SeatRequested
+    | SplitEnded
+)
+
+
+@dataclass(frozen=True)
+class PlayerRow:
+    """One line in the list of players."""
+
+    id: str
+    """Identifies the player, as `Computer.player_id` does."""
+    name: str
+    """The player's name."""
+    notes: tuple[str, ...]
+    """Short labels, such as "You", "Host", "Next host", "Bot" and "Disconnected"."""
+    is_connected: bool
+    """Whether the player is reachable."""
+    is_ready: bool
+    """Whether the player is ready for the next match. It is False during a match."""
+    ping_ms: int | None
+    """The round-trip time to that player's computer, or None if there is none to show."""
+    fitness: int | None
+    """How suitable that computer is as the host, from 1 to 255, or None if that is unknown."""
+    kick: Callable[[], object] | None = field(compare=False, repr=False)
+    """Removes the player from the game. It is None unless this player may do that."""
+
+
+@dataclass(frozen=True)
+class LobbyAction:
+    """A button of the lobby."""
+
+    name: str
+    """Identifies the action: "ready", "unready", "start" or "bot"."""
+    label: str
+    """The text for the button."""
+    run: Callable[[], object] = field(compare=False, repr=False)
+    """Performs the action. A rejection becomes a notice."""
+
+
+@dataclass(frozen=True)
+class OverlayState:
+    """What an overlay shows at one moment. Redraw when it differs from the previous one."""
+
+    code: str
+    """The short code, or "" if there is none. The ticket then takes its place."""
+    ticket: str
+    """The long invitation, or ""."""
+    host_name: str
+    """The name of the host, or "" while there is none."""
+    prompt: Prompt[Reply[None]] | None
+    """Why the player is waiting, with any choices; see `Room.prompt`."""
+    players: tuple[PlayerRow, ...]
+    """Everyone in the game, in the order of their seats, followed by the spectators."""
+    lobby_text: str
+    """A sentence on what the next match is waiting for, or "" if there is no lobby to show."""
+    lobby_actions: tuple[LobbyAction, ...]
+    """What this player can do in the lobby."""
+    is_match_over: bool
+    """Whether the game may be showing the result of a match, which the lobby should not cover."""
+    is_closed: bool
+    """Whether this player is no longer in the game."""
+
+
+class OverlayModel:
+    """Follows a room or a `Hosting`. The game must keep polling it, and still receives all of its events.
+
+    Args:
+        game: The open room or `Hosting`.
+        lobby: Pass False if the game draws its own lobby.
+        bots: Whether the lobby lets the owner add bots; see `Game.run_on_host`.
+    """
+
+    def __init__(self, game: Room[Any, Any, Any] | Hosting, *, lobby: bool = True, bots: bool = False) -> None:
+        self._game = game
+        self._has_lobby = lobby
+        self._has_bots = bots
+        self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
+        """A deque is thread-safe, so the polling thread can append while the drawing thread pops."""
+        self._host_name = game.host_name
+        self._epoch: Epoch | None = None
+        self._lost_host_name = ""
+        """The player whose disconnection the notice about a migration has already reported."""
+        game.add_listener(self._on_events)
+
+    def notify(self, text: str) -> None:
+        """Queue a notice of the game's own."""
+        self._notices.append(re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+", " ", text))
+
+    def take_notices(self) -> list[str]:
+        """Return the notices since the last call, such as "Ada crashed. Ben is now the host."."""
+        return [self._notices.popleft() for _ in range(len(self._notices))]
+
+    def state(self) -> OverlayState:
+        """Return what to show now. A few calls a second are enough."""
+        game = self._game
+        prompt = game.prompt
+        lobby_text = ""
+        lobby_actions: tuple[LobbyAction, ...] = ()
+        if isinstance(game, Room) and self._has_lobby and game.phase in ("lobby", "over") and not game.is_closed:
+            lobby_text = _describe_lobby(game)
+            lobby_actions = self._lobby_actions(game)
+        return OverlayState(
+            code="" if game.code == game.ticket else game.code,
+            ticket=game.ticket,
+            host_name=game.host_name,
+            prompt=prompt,
+            players=_room_rows(game) if isinstance(game, Room) else _hosting_rows(game),
+            lobby_text=lobby_text,
+            lobby_actions=lobby_actions,
+            is_match_over=isinstance(game, Room) and game.phase == "over",
+            is_closed=game.is_closed,
+        )
+
+    def _lobby_actions(self, room: Room[Any, Any, Any]) -> tuple[LobbyAction, ...]:
+        me = room.player
+        actions = []
+        if me.is_ready:
+            actions.append(LobbyAction("unready", "Not ready", partial(room.ready, False)))
+        elif not me.is_spectator:
+            actions.append(LobbyAction("ready", "Play again" if room.match else "Ready", room.ready))
+        if room.is_owner and self._has_bots:
+            actions.append(LobbyAction("bot", "Add a bot", room.add_bot))
+        if room.is_owner and (me.is_ready or me.is_spectator) and _awaited(room):
+            actions.append(LobbyAction("start", "Start anyway", room.start))
+        return tuple(actions)
+
+    def _on_events(self, events: Sequence[object]) -> None:
+        for event in events:
+            if text := self._describe(event):
+                self.notify(text)
+        self._host_name = self._host_name or self._game.host_name
+
+    def _describe(self, event: object) -> str:
+        match event:
+            case HostChanged(epoch=self._epoch):  # repeated after an outage
+                return ""
+            case HostChanged():
+                self._epoch = event.epoch
+                return self._describe_migration(event)
+            case HostMigrated():
+                return self._describe_migration(event)
+            case PlayerChanged(name=self._lost_host_name):
+                self._lost_host_name = ""
+                return "" if event.change == "disconnected" else str(event)
+            case MoveRejected(move="save" | "server") if isinstance(self._game, Hosting):
+                return ""  # the prompt has this warning
+            case EventsMissed(is_link_slow=True) | PhaseChanged(phase="playing"):
+                return str(event)
+        return str(event) if isinstance(event, _SHOWN_AS_THEY_ARE) else ""
+
+    def _describe_migration(self, event: HostChanged | HostMigrated) -> str:
+        previous = self._host_name
+        self._host_name = event.name
+        if event.cause == "founded":
+            return ""
+        failure = {"crashed": "crashed", "silent": "stopped responding"}.get(event.cause)
+        own_name = self._game.player.name if isinstance(self._game, Room) else self._game.name
+        if failure is None or previous in ("", own_name, event.name):
+            return f"{event.name} is now the host." if failure else str(event)
+        self._lost_host_name = previous
+        return f"{previous} {failure}. {event.name} is now the host."
+
+
+def _awaited(room: Room[Any, Any, Any]) -> list[Player]:
+    return [each for each in room.lineup if not each.is_ready and not each.is_bot]
+
+
+def _describe_lobby(room: Room[Any, Any, Any]) -> str:
+    awaited = _awaited(room)
+    if not awaited:
+        return "Waiting for more players."
+    if any(each.id == room.player.id for each in awaited):
+        return "The next match starts when everyone is ready."
+    if len(awaited) > 3:
+        return f"Waiting for {len(awaited)} players to get ready."
+    return f"Waiting for {', '.join(each.name for each in awaited)} to get ready."
+
+
+def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
+    own_id = fingerprint(MemberId(room.player.id))
+    computers = {each.player_id: _computer_row(room, each, own_id) for each in room.computers}
+    is_playing = room.phase == "playing"
+    rows = []
+    for player in room.players if is_playing else (*room.lineup, *room.absent):
+        if player.has_left:
+            continue
+        player_id = fingerprint(MemberId(player.id))
+        row = computers.pop(player_id, None) or _row_without_computer(player, player_id)
+        kick = partial(room.kick, player) if room.is_owner and player_id != own_id else None
+        rows.append(replace(row, is_ready=not is_playing and (player.is_ready or player.is_bot), kick=kick))
+    for row in computers.values():
+        if row.name in room.spectators:
+            kick_spectator = partial(room.kick, row.name) if room.is_owner and row.id != own_id else None
+            rows.append(replace(row, notes=(*row.notes, "Watching"), kick=kick_spectator))
+    return tuple(rows)
+
+
+def _hosting_rows(hosting: Hosting) -> tuple[PlayerRow, ...]:
+    computers = hosting.computers
+    owner_id = next((each.player_id for each in computers if each.is_connected), "")
+    rows = []
+    for computer in computers:
+        row = _computer_row(hosting, computer, hosting.player_id)
+        if owner_id == hosting.player_id != row.id:
+            row = replace(row, kick=partial(hosting.kick, row.id))
+        rows.append(row)
+    return tuple(rows)
+
+
+def _computer_row(game: Room[Any, Any, Any] | Hosting, computer: Computer, own_id: str) -> PlayerRow:
+    is_me = computer.player_id == own_id
+    notes = ["You"] if is_me else []
+    if not computer.is_connected:
+        notes.append("Disconnected")
+    elif computer.is_host:
+        notes.append("Host")
+    elif computer.name == game.next_host_name:
+        notes.append("Next host")
+    return PlayerRow(
+        id=computer.player_id,
+        name=computer.name,
+        notes=tuple(notes),
+        is_connected=computer.is_connected,
+        is_ready=False,
+        ping_ms=None if is_me or computer.ping_ms is None else max(1, round(computer.ping_ms)),
+        fitness=computer.fitness or None,
+        kick=None,
+    )
+
+
+def _row_without_computer(player: Player, player_id: str) -> PlayerRow:
+    applies = {"Bot": player.is_bot, "Phone": player.is_guest, "Disconnected": not player.is_connected}
+    return PlayerRow(
+        id=player_id,
+        name=player.name,
+        notes=tuple(note for note in applies if applies[note]),
+        is_connected=player.is_connected,
+        is_ready=False,
+        ping_ms=None,
+        fitness=None,
+        kick=None,
+    )

@@ -1,0 +1,358 @@
+"""Lays out an overlay in a window, and decides which input it takes from the game.
+
+A dialog can appear while the player is busy with the game, so two rules keep that input from making a choice:
+
+- The overlay takes no key but its own until the player presses that one. It gives the keyboard back whenever the
+  choices change, and Enter acts only on a button that the player has then selected with Tab.
+- A choice ignores the mouse for a moment after it has appeared, and for as long as the player keeps clicking.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import partial
+from typing import Any, Literal, get_args
+
+from failover import Prompt, UsageError
+from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
+from failover.ui.overlay_model import OverlayModel, PlayerRow
+from failover.ui.screen import MARGIN, Screen, Size, Toolkit
+from failover.ui.theme import Theme
+
+Corner = Literal["topleft", "topright", "bottomleft", "bottomright"]
+
+REFRESH_S = 0.1
+CLICK_DELAY_S = 0.7
+NOTICE_S = 4.0
+READING_S_PER_CHARACTER = 0.05
+NOTICES_MAX = 3
+DIALOG_WIDTH = 460
+ROW_HEIGHT = 42
+ROWS_PER_PAGE = 6
+
+
+class OverlayView(Screen):
+    """Shows a badge in a corner, at most one dialog, and the notices."""
+
+    def __init__(self, model: OverlayModel, toolkit: Toolkit, theme: Theme, corner: Corner, key: str) -> None:
+        if corner not in get_args(Corner):
+            raise UsageError(f"corner must be one of {', '.join(get_args(Corner))}, got {corner!r}")
+        super().__init__(toolkit, theme)
+        self.dialog: Card | None = None
+        """The card that the player can use, if any."""
+        self._model = model
+        self._corner = corner
+        self._key = key
+        self._state = model.state()
+        self._now = -math.inf
+        self._refresh_at = -math.inf
+        self._size = (0, 0)
+        self._laid_out: object = None
+        """Everything on which `cards` depended when they were built."""
+        self._notices: dict[str, float] = {}
+        """The time at which each notice disappears."""
+        self._is_open = False
+        """Whether the player has pressed the overlay's key, which shows the players and takes the keyboard."""
+        self._clickable_at = -math.inf
+        self._kicking = ""
+        """The ID of the player whose kick is waiting for a confirmation."""
+        self._page = 0
+        self._held: dict[str, bool] = {}
+        """The keys that are down, and whether the overlay has taken each."""
+
+    @property
+    def is_holding_key(self) -> bool:
+        """Whether the overlay has taken a key that is still down. The game should not get that key's text."""
+        return any(self._held.values())
+
+    def update(self, size: Size, now: float) -> None:
+        """Bring `cards` up to date. It remains the same object while nothing changes."""
+        self._now = now
+        if now < self._refresh_at and size == self._size:
+            return
+        self._size = size
+        self._refresh_at = now + REFRESH_S
+        self._refresh_state()
+        choices_work = now >= self._clickable_at
+        selection = (self._hovered, self._selected, self._kicking, self._page, self._is_open)
+        inputs = (self._state, tuple(self._notices), selection, choices_work, size)
+        if inputs != self._laid_out:
+            self._laid_out = inputs
+            if (cards := self._lay_out(size)) != self.cards:
+                self.cards = cards
+
+    def on_key(self, key: str, *, is_shifted: bool = False) -> bool:
+        """Handle the press of a key, given its name in lowercase. Return whether the overlay takes it."""
+        if key not in self._held:  # otherwise, the key is repeating
+            self._held[key] = self._take_key(key, is_shifted)
+        return self._held[key]
+
+    def on_key_release(self, key: str) -> bool:
+        """Return whether the overlay has taken the press of this key."""
+        return self._held.pop(key, False)
+
+    def release_keys(self) -> None:
+        """Forget the keys that are down, because the window has lost the focus."""
+        self._held.clear()
+
+    def on_press(self, x: float, y: float, mouse_button: int) -> bool:
+        """See `Screen`."""
+        if self._now < self._clickable_at:
+            self._clickable_at = self._now + CLICK_DELAY_S
+        return super().on_press(x, y, mouse_button)
+
+    def _take_key(self, key: str, is_shifted: bool) -> bool:
+        if key == self._key or (key == "escape" and self._is_open):
+            self._toggle()
+        elif not self._is_open or self.dialog is None:
+            return False
+        elif key == "tab":
+            self._select_next(self.dialog, -1 if is_shifted else 1)
+        elif key == "return" and (button := self._buttons(self.dialog).get(self._selected)):
+            self._activate(button)
+        else:
+            return False
+        self._refresh_at = -math.inf
+        return True
+
+    def _activate(self, button: Button) -> None:
+        super()._activate(button)
+        self._refresh_at = -math.inf
+
+    def _toggle(self) -> None:
+        self._is_open = not self._is_open
+        self._kicking = ""
+        self._selected = ""
+        if self._is_open and self._state.lobby_actions and self._state.prompt is None:
+            self._selected = "ready"  # this loses nothing, so it needs no Tab
+
+    def _refresh_state(self) -> None:
+        before = self._state
+        self._state = state = self._model.state()
+        has_match_started = bool(before.lobby_text and not state.lobby_text)
+        has_new_question = _question(state.prompt) != _question(before.prompt)
+        if has_new_question and _question(state.prompt):
+            self._clickable_at = self._now + CLICK_DELAY_S
+            self._pressed = dict.fromkeys(self._pressed, "")
+        if self._is_open and (has_new_question or has_match_started):
+            self._toggle()
+        for text in self._model.take_notices():
+            self._notices.pop(text, None)
+            self._notices[text] = self._now + NOTICE_S + READING_S_PER_CHARACTER * len(text)
+        current = [each for each in self._notices.items() if each[1] > self._now]
+        self._notices = dict(current[-NOTICES_MAX:])
+
+    def _copy(self, text: str, what: str) -> None:
+        self._toolkit.copy(text)
+        self._model.notify(f"The {what} is on the clipboard.")
+
+    def _ask_to_kick(self, player_id: str) -> None:
+        self._kicking = player_id
+        self._selected = ""
+        self._clickable_at = self._now + CLICK_DELAY_S
+
+    def _kick(self, kick: Callable[[], object]) -> None:
+        self._kicking = ""
+        kick()
+
+    def _turn_page(self) -> None:
+        self._page += 1
+
+    # --- layout ---
+
+    def _lay_out(self, size: Size) -> tuple[Card, ...]:
+        width, height = size
+        style = self._style(size)
+        margin = MARGIN * style.scale
+        badge = self._badge(style)
+        badge = badge.moved_to(
+            margin if self._corner.endswith("left") else width - margin - badge.rect.width,
+            margin if self._corner.startswith("top") else height - margin - badge.rect.height,
+        )
+        notices = []
+        y = margin
+        for text in self._notices:
+            notice = self._notice(style, text, min(DIALOG_WIDTH + 60, width / style.scale - 2 * MARGIN))
+            if self._corner.startswith("top") and notice.rect.width / 2 + badge.rect.width + margin > width / 2:
+                y = max(y, badge.rect.y + badge.rect.height + margin / 2)
+            notices.append(notice.moved_to((width - notice.rect.width) / 2, y))
+            y += notice.rect.height + margin / 2
+        self.dialog = self._dialog(size)
+        if self.dialog is None:
+            return (badge, *notices)
+        # Moving the dialog would move its buttons under the pointer, so the oldest notices make way instead.
+        places = [each.rect.y for each in notices]
+        while len(notices) > 1 and notices[-1].rect.y + notices[-1].rect.height > self.dialog.rect.y:
+            offset = notices[1].rect.y - places[0]
+            notices = [each.moved_to(each.rect.x, each.rect.y - offset) for each in notices[1:]]
+        return (badge, self.dialog, *notices)
+
+    def _dialog(self, size: Size) -> Card | None:
+        state = self._state
+        kicking = next((each for each in state.players if each.id == self._kicking), None)
+        if state.prompt is not None and state.prompt.is_urgent:
+            return self._centered(partial(self._prompt, state.prompt), size)
+        if kicking is not None and kicking.kick is not None:
+            return self._centered(partial(self._confirmation, kicking.name, kicking.kick), size)
+        if self._is_open or (state.lobby_text and not state.is_match_over):
+            return self._centered(self._players, size)
+        if not state.lobby_text:
+            return None
+        card = self._centered(self._rematch, size)  # leaves the middle of the window to the game's result
+        return card.moved_to(card.rect.x, size[1] - card.rect.height - 48 * self._style(size).scale)
+
+    def _badge(self, style: Style) -> Card:
+        state = self._state
+        theme = style.theme
+        host = f"Host: {style.shorten(state.host_name, 110, SMALL_SIZE)}" if state.host_name else "No host"
+        code = "" if state.is_closed else state.code
+        key = self._key.upper()
+        code_width = style.width_of(code, SMALL_SIZE, is_bold=True) + 10 if code else 0
+        key_width = style.width_of(key, 11) + 14
+        width = 32 + code_width + style.width_of(host, SMALL_SIZE) + key_width + 6
+        warning = state.prompt.text if state.prompt is not None and not state.prompt.is_urgent else ""
+        card = CardBuilder(style, max(width, 280) if warning else width, padding=6)
+        dot = theme.good if state.host_name and state.prompt is None else theme.warning
+        card.add_box(Rect(10, 11, 8, 8), dot, radius=4)
+        card.add_text(code, 24, 15, theme.text, SMALL_SIZE, is_bold=True)
+        card.add_text(host, 24 + code_width, 15, theme.hint, SMALL_SIZE)
+        card.add_button(Rect(card.right - key_width, 6, key_width, 18), Button("open", key, self._toggle), 11)
+        card.y = 24 + GAP
+        if warning and not self._is_open:
+            card.left = 10
+            card.append_paragraph(warning, theme.warning, SMALL_SIZE)
+        return card.finish(takes_clicks=False)
+
+    def _notice(self, style: Style, text: str, width_max: float) -> Card:
+        card = CardBuilder(style, min(width_max, style.width_of(text[:400]) + 34), padding=8)
+        card.left += 8
+        card.right -= 8
+        card.append_paragraph(text[:400], style.theme.text)
+        return card.finish(border=style.theme.accent, takes_clicks=False)
+
+    def _prompt(self, prompt: Prompt[Any], style: Style) -> Card:
+        theme = style.theme
+        card = CardBuilder(style, DIALOG_WIDTH)
+        if self._state.is_closed:
+            heading = "You are no longer in the game"
+        else:
+            heading = "Choose how to continue" if prompt.choices else "Please wait"
+        card.append_heading(heading, theme.warning)
+        card.append_paragraph(prompt.text, theme.text)
+        self._append_choices(card, prompt)
+        if self._state.is_closed:
+            card.y += GAP
+            card.append_buttons([self._guarded(Button("quit", "Quit", self._toolkit.quit))])
+        if prompt.choices or self._state.is_closed:
+            self._append_key_hint(card)
+        return card.finish(border=theme.warning)
+
+    def _append_choices(self, card: CardBuilder, prompt: Prompt[Any]) -> None:
+        for choice in prompt.choices:
+            card.y += GAP / 2
+            card.append_buttons([self._guarded(Button(choice.name, choice.label, choice.choose))])
+            if choice.loss:
+                card.y -= GAP / 2
+                card.append_paragraph(choice.loss, card.style.theme.warning, SMALL_SIZE)
+
+    def _guarded(self, button: Button) -> Button:
+        return Button(button.name, button.label, button.run, is_enabled=self._now >= self._clickable_at)
+
+    def _append_key_hint(self, card: CardBuilder) -> None:
+        key = self._key.upper()
+        hint = f"Tab selects, Enter confirms, {key} goes back." if self._is_open else f"{key}: use the keyboard"
+        card.add_text(hint, card.width / 2, card.y + 10, card.style.theme.hint, 12, align="center")
+        card.y += 12 + GAP
+
+    def _confirmation(self, name: str, kick: Callable[[], object], style: Style) -> Card:
+        card = CardBuilder(style, DIALOG_WIDTH)
+        card.append_heading("Kick this player?", style.theme.warning)
+        card.append_paragraph(f"{name} is removed for good, and the game gets a new code.", style.theme.text)
+        card.y += GAP
+        confirm = self._guarded(Button("confirm", "Kick", partial(self._kick, kick)))
+        card.append_buttons([Button("cancel", "Cancel", partial(self._ask_to_kick, "")), confirm])
+        self._append_key_hint(card)
+        return card.finish(border=style.theme.warning)
+
+    def _rematch(self, style: Style) -> Card:
+        card = CardBuilder(style, DIALOG_WIDTH, padding=14)
+        self._append_lobby(card)
+        return card.finish()
+
+    def _append_lobby(self, card: CardBuilder) -> None:
+        card.append_paragraph(self._state.lobby_text, card.style.theme.hint, SMALL_SIZE)
+        buttons = [
+            # Both states of the Ready button have one name, so that it stays selected.
+            Button(each.name.removeprefix("un"), each.label, each.run, is_main=each.name == "ready")
+            for each in self._state.lobby_actions
+        ]
+        card.append_buttons(buttons)
+
+    def _players(self, style: Style) -> Card:
+        state = self._state
+        card = CardBuilder(style, DIALOG_WIDTH)
+        card.add_text(state.code, card.right, card.y + 10, style.theme.text, 20, is_bold=True, align="right")
+        card.append_heading("Lobby" if state.lobby_text else "Players", style.theme.hint)
+        if state.prompt is not None:
+            card.append_paragraph(state.prompt.text, style.theme.text, SMALL_SIZE)
+            self._append_choices(card, state.prompt)
+        pages = math.ceil(len(state.players) / ROWS_PER_PAGE)
+        page = self._page % max(1, pages)
+        for row in state.players[page * ROWS_PER_PAGE : (page + 1) * ROWS_PER_PAGE]:
+            self._append_row(card, row)
+        card.y += GAP / 2
+        if state.lobby_text:
+            self._append_lobby(card)
+        invitations = {"code": state.code, "ticket": state.ticket}
+        buttons = [
+            Button(what, f"Copy {what}", partial(self._copy, text, what))
+            for what, text in invitations.items()
+            if text
+        ]
+        if pages > 1:
+            buttons.append(Button("page", f"Page {page + 1}/{pages}", self._turn_page))
+        if self._is_open:
+            buttons.append(Button("close", "Close", self._toggle))
+        card.append_buttons(buttons)
+        self._append_key_hint(card)
+        return card.finish()
+
+    def _append_row(self, card: CardBuilder, row: PlayerRow) -> None:
+        style = card.style
+        theme = style.theme
+        middle = card.y + ROW_HEIGHT / 2
+        card.add_box(
+            Rect(card.left, card.y, card.inner_width, ROW_HEIGHT), mix(theme.panel, theme.control, 0.4), layer=2
+        )
+        card.add_box(
+            Rect(card.left + 12, middle - 4, 8, 8), theme.good if row.is_connected else theme.hint, radius=4
+        )
+        right = card.right - 10
+        if self._is_open and any(each.kick for each in self._state.players):
+            if row.kick is not None:
+                kick = Button(f"kick {row.id}", "Kick", partial(self._ask_to_kick, row.id))
+                card.add_button(Rect(right - 48, middle - 13, 48, 26), kick, SMALL_SIZE)
+            right -= 60
+        if self._is_open:
+            ping = "" if row.ping_ms is None else f"Ping {row.ping_ms} ms"
+            fitness = "" if row.fitness is None else f"Fitness {row.fitness}"
+            card.add_text(ping, right, middle - 8, theme.text, 12, align="right")
+            card.add_text(fitness, right, middle + 9 if ping else middle, theme.hint, 12, align="right")
+            right -= 92
+        if row.is_ready:
+            card.add_text("Ready", right, middle, theme.good, SMALL_SIZE, is_bold=True, align="right")
+            right -= 56
+        left = card.left + 30
+        name = style.shorten(row.name, right - left)
+        card.add_text(
+            name, left, middle - 8 if row.notes else middle, theme.text if row.is_connected else theme.hint
+        )
+        notes = style.shorten(" · ".join(row.notes), right - left, 12)
+        card.add_text(notes, left, middle + 10, theme.warning if "Host" in row.notes else theme.hint, 12)
+        card.y += ROW_HEIGHT + GAP / 2
+
+
+def _question(prompt: Prompt[Any] | None) -> object:
+    """Return what identifies a prompt's buttons. It is falsy for no prompt, and ignores the countdown."""
+    return prompt and (prompt.choices, prompt.is_urgent)

@@ -1,0 +1,337 @@
+"""The start screen and the overlay for pygame and pygame-ce."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cache, lru_cache
+from itertools import groupby
+from typing import Any, overload
+
+import pygame
+
+from failover import UsageError
+from failover.hosting import Hosting
+from failover.rooms import GameTypes, Room, is_tryout
+from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
+from failover.ui.layout import Box, Card, Text
+from failover.ui.overlay_model import OverlayModel
+from failover.ui.overlay_view import Corner, OverlayView
+from failover.ui.screen import Screen
+from failover.ui.start_model import StartModel
+from failover.ui.start_view import StartView
+from failover.ui.theme import FONT_FAMILIES, Color, Theme
+
+__all__ = ["Overlay", "start_screen"]
+
+FRAME_MS = 16
+_DEFAULT_THEME = Theme()
+
+
+@overload
+def start_screen(game: str, *, title: str = "", theme: Theme = ..., **options: Any) -> Hosting: ...
+@overload
+def start_screen(
+    game: type[GameTypes[View, Lobby, Live]], *, title: str = "", theme: Theme = ..., **options: Any
+) -> Room[View, Lobby, Live]: ...
+def start_screen(
+    game: type[Any] | str, *, title: str = "", theme: Theme = _DEFAULT_THEME, **options: Any
+) -> OpenGame:
+    """Let the player host, join or continue a game, and return it once it is open. `failover try` skips this.
+
+    The screen uses the game's window, or opens one if there is none yet. Closing it raises `SystemExit`.
+
+    Args:
+        game: Your `Game` subclass for a room, or the `game_id` for `share_hosting`.
+        title: The heading. The default is made from `game`.
+        theme: The colors and the font.
+        options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
+    """
+    launcher = Launcher(game, **options)
+    if is_tryout():
+        return launcher.open("Player", None)
+    title = title or launcher.title
+    pygame.display.init()
+    if pygame.display.get_surface() is None:
+        pygame.display.set_mode((640, 480))
+        if pygame.display.get_caption()[:1] in ((), ("pygame window",)):
+            pygame.display.set_caption(title)
+    _check_window()
+    toolkit = _Toolkit(theme)
+    model = StartModel(launcher)
+    view = StartView(model, toolkit, theme, title)
+    repeat = pygame.key.get_repeat()
+    pygame.key.set_repeat(400, 35)
+    pygame.key.start_text_input()
+    toolkit.free_pointer(True)
+    try:
+        while (opened := model.poll()) is None:
+            window = _window()
+            view.update(window.get_size(), time.monotonic())
+            window.fill(theme.background)
+            toolkit.draw(window, view.cards)
+            pygame.display.flip()
+            for event in [pygame.event.wait(FRAME_MS), *pygame.event.get(pump=False)]:
+                _handle_start_event(view, event)
+        return opened
+    finally:
+        model.cancel()
+        toolkit.free_pointer(False)
+        pygame.key.set_repeat(*repeat)
+
+
+def _handle_start_event(view: StartView, event: pygame.event.Event) -> None:
+    if event.type == pygame.QUIT:
+        raise SystemExit
+    if event.type == pygame.TEXTINPUT:
+        view.on_text(event.text)
+    elif event.type == pygame.KEYDOWN:
+        name = _key_name(event.key)
+        if event.mod & (pygame.KMOD_CTRL | pygame.KMOD_GUI) and not event.mod & pygame.KMOD_ALT:  # AltGr types
+            name = {pygame.KSCAN_V: "paste", pygame.KSCAN_A: "select all"}.get(event.scancode, name)
+            name = {pygame.K_v: "paste", pygame.K_a: "select all"}.get(event.key, name)
+        elif event.mod & pygame.KMOD_SHIFT:
+            name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
+        view.on_key(name)
+    else:
+        _handle_mouse(view, event)
+
+
+class Overlay:
+    """Draws the code, the lobby, the prompt, notices and the list of players over a game.
+
+    In each frame, pass the input through `filter`, poll the game as usual, and call `draw` last.
+
+    Args:
+        game: The open room or `Hosting`.
+        corner: Where the code and the host appear: "topleft", "topright", "bottomleft" or "bottomright".
+        key: The key that lists the players, and that lets the keyboard answer a dialog.
+        lobby: Pass False if the game draws its own lobby.
+        bots: Whether the lobby lets the owner add bots.
+        theme: The colors and the font.
+    """
+
+    def __init__(
+        self,
+        game: Room[Any, Any, Any] | Hosting,
+        *,
+        corner: Corner = "topright",
+        key: int = pygame.K_F2,
+        lobby: bool = True,
+        bots: bool = False,
+        theme: Theme = _DEFAULT_THEME,
+    ) -> None:
+        pygame.display.init()
+        self._model = OverlayModel(game, lobby=lobby, bots=bots)
+        self._toolkit = _Toolkit(theme)
+        self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
+
+    def filter(self, events: Iterable[pygame.event.Event]) -> list[pygame.event.Event]:
+        """Handle the input that is meant for the overlay, and return the rest: `filter(pygame.event.get())`."""
+        return [event for event in events if not self._takes(event)]
+
+    def draw(self, surface: pygame.Surface | None = None) -> None:
+        """Draw over the finished frame, before `pygame.display.flip()`. The default surface is the window's."""
+        if surface is None:
+            surface = _window()
+            if not self._view.cards:  # the first frame
+                _check_window()
+        self._view.update(surface.get_size(), time.monotonic())
+        self._toolkit.free_pointer(self._view.dialog is not None)
+        self._toolkit.draw(surface, self._view.cards)
+
+    def notify(self, text: str) -> None:
+        """Show a notice of the game's own for a few seconds."""
+        self._model.notify(text)
+
+    def _takes(self, event: pygame.event.Event) -> bool:
+        view = self._view
+        if event.type == pygame.KEYDOWN:
+            is_shifted = bool(getattr(event, "mod", 0) & pygame.KMOD_SHIFT)
+            return view.on_key(_key_name(event.key), is_shifted=is_shifted)
+        if event.type == pygame.KEYUP:
+            return view.on_key_release(_key_name(event.key))
+        if event.type == pygame.TEXTINPUT:
+            return view.is_holding_key
+        return _handle_mouse(view, event)
+
+
+def _handle_mouse(view: Screen, event: pygame.event.Event) -> bool:
+    if event.type == pygame.MOUSEBUTTONDOWN:
+        return view.on_press(event.pos[0], event.pos[1], event.button)
+    if event.type == pygame.MOUSEBUTTONUP:
+        return view.on_release(event.pos[0], event.pos[1], event.button)
+    if event.type == pygame.MOUSEMOTION:
+        view.on_move(event.pos[0], event.pos[1])
+    return False
+
+
+def _key_name(key: int) -> str:
+    return "return" if key == pygame.K_KP_ENTER else pygame.key.name(key) or str(key)
+
+
+def _check_window() -> None:
+    """`get_flags` cannot reveal OpenGL, because SDL also uses that for ordinary windows."""
+    try:
+        pygame.display.update([])
+    except pygame.error as error:
+        raise UsageError(
+            f"failover.ui.pygame needs a window from pygame.display.set_mode() without OPENGL ({error}); call "
+            "start_screen() before you open another kind, and pass draw() a surface of that window's size"
+        ) from None
+
+
+def _window() -> pygame.Surface:
+    window = pygame.display.get_surface()
+    if window is None:
+        raise UsageError("there is no window to draw in; call pygame.display.set_mode(), or pass draw() a surface")
+    return window
+
+
+class _Toolkit:
+    """Measures and draws cards. pygame has no font fallback, so this picks a font for each character."""
+
+    def __init__(self, theme: Theme) -> None:
+        pygame.font.init()
+        self._theme = theme
+        self._images: dict[Card, pygame.Surface] = {}
+        self._cards: tuple[Card, ...] = ()
+        self._blits: list[tuple[pygame.Surface, tuple[float, float]]] = []
+        self._pointer: tuple[bool, bool] | None = None
+        """Whether the game's pointer was visible and grabbed, while a dialog has changed that."""
+        # These caches belong to the instance, because `pygame.quit` invalidates every font.
+        self._font = cache(self._load_font)
+        self._family_of = cache(self._find_family)
+        self._measure = lru_cache(4096)(self._compute_width)
+        self._line = lru_cache(256)(self._render_line)
+
+    def measure(self, text: str, size: int, is_bold: bool) -> float:
+        return self._measure(text, size, is_bold)
+
+    def copy(self, text: str) -> None:
+        with suppress(pygame.error):
+            if hasattr(pygame.scrap, "put_text"):
+                pygame.scrap.put_text(text)
+            else:  # only pygame-ce has `put_text` and `get_text`
+                pygame.scrap.init()
+                pygame.scrap.put(_clipboard_type(), text.encode())
+
+    def paste(self) -> str:
+        with suppress(pygame.error):
+            if hasattr(pygame.scrap, "get_text"):
+                return pygame.scrap.get_text()
+            pygame.scrap.init()
+            return (pygame.scrap.get(_clipboard_type()) or b"").decode(errors="replace")
+        return ""
+
+    def quit(self) -> None:
+        pygame.event.post(pygame.event.Event(pygame.QUIT))
+
+    def free_pointer(self, is_needed: bool) -> None:
+        """Show and release the pointer while it is needed, and then restore the game's settings."""
+        if is_needed and self._pointer is None:
+            self._pointer = (pygame.mouse.get_visible(), pygame.event.get_grab())
+            pygame.mouse.set_visible(True)
+            pygame.event.set_grab(False)
+        elif not is_needed and self._pointer is not None:
+            was_visible, was_grabbed = self._pointer
+            self._pointer = None
+            if not was_visible:  # otherwise, keep whatever the game has chosen meanwhile
+                pygame.mouse.set_visible(False)
+            if was_grabbed:
+                pygame.event.set_grab(True)
+
+    def draw(self, surface: pygame.Surface, cards: tuple[Card, ...]) -> None:
+        if cards is not self._cards:
+            self._cards = cards
+            self._images = {card: self._images.get(card) or self._render(card) for card in cards}
+            self._blits = [(image, card.rect[:2]) for card, image in self._images.items()]
+        surface.blits(self._blits, doreturn=False)
+
+    def _render(self, card: Card) -> pygame.Surface:
+        image = pygame.Surface(card.rect[2:], pygame.SRCALPHA)
+        for box in sorted((each for each in card.items if isinstance(each, Box)), key=lambda box: box.layer):
+            _draw_box(image, box)
+        for text in card.items:
+            if isinstance(text, Text):
+                x = text.x
+                for piece, ascent in self._line(text.text, text.size, text.is_bold, text.color):
+                    image.blit(piece, (x, text.baseline - ascent))
+                    x += piece.get_width()
+        image.set_alpha(255, pygame.RLEACCEL)  # opaque runs are then copied instead of blended
+        return image
+
+    def _compute_width(self, text: str, size: int, is_bold: bool) -> int:
+        return sum(font.size(run)[0] for font, run in self._runs(text, size, is_bold))
+
+    def _render_line(self, text: str, size: int, is_bold: bool, color: Color) -> list[tuple[pygame.Surface, int]]:
+        return [
+            (font.render(run, True, color), font.get_ascent())
+            for font, run in self._runs(text, size, is_bold)
+            if font.size(run)[0]  # pygame refuses to render text without a width
+        ]
+
+    def _runs(self, text: str, size: int, is_bold: bool) -> list[tuple[pygame.font.Font, str]]:
+        runs = groupby(text, self._family_of)
+        return [(self._font(family, size, is_bold), "".join(run)) for family, run in runs]
+
+    def _find_family(self, character: str) -> str:
+        """Return the first family that draws something other than its placeholder for a missing glyph."""
+        families = [self._theme.font] if self._theme.has_font_file else []
+        families += [each for each in (self._theme.font, *FONT_FAMILIES) if each and _font_path(each, False)]
+        families.append("")
+        for family in families:
+            font = self._font(family, 16, False)
+            if _bitmap(font, character) != _bitmap(font, "\U0010fffd"):
+                return family
+        return families[0]
+
+    def _load_font(self, family: str, size: int, is_bold: bool) -> pygame.font.Font:
+        if not family:
+            return pygame.font.Font(pygame.font.get_default_font(), size)
+        if family == self._theme.font and self._theme.has_font_file:
+            return pygame.font.Font(family, size)
+        return pygame.font.Font(_font_path(family, is_bold), size)
+
+
+@cache
+def _font_path(family: str, is_bold: bool) -> str | None:
+    return pygame.font.match_font(family, is_bold) if family.lower().replace(" ", "") in _installed() else None
+
+
+@cache
+def _installed() -> frozenset[str]:
+    """pygame-ce warns about each font that `match_font` cannot find."""
+    return frozenset(pygame.font.get_fonts())
+
+
+def _bitmap(font: pygame.font.Font, character: str) -> bytes:
+    if not font.size(character)[0]:
+        return b""
+    return pygame.image.tobytes(font.render(character, True, (255, 255, 255)), "RGBA")
+
+
+def _clipboard_type() -> str:
+    return pygame.SCRAP_TEXT if pygame.display.get_driver() == "windows" else "text/plain;charset=utf-8"
+
+
+def _draw_box(image: pygame.Surface, box: Box) -> None:
+    rect = pygame.Rect(box.rect)
+    radius = min(box.radius, rect.width // 2, rect.height // 2)
+    image.fill(box.color, rect.inflate(-2 * radius, 0))
+    image.fill(box.color, rect.inflate(0, -2 * radius))
+    if radius > 0:
+        disc = _disc(radius, box.color)
+        for x in (rect.left, rect.right - 2 * radius):
+            for y in (rect.top, rect.bottom - 2 * radius):
+                image.blit(disc, (x, y))
+
+
+@lru_cache(64)
+def _disc(radius: int, color: Color) -> pygame.Surface:
+    """Return a circle with smooth edges, which `pygame.draw.rect` does not give its corners."""
+    large = pygame.Surface((8 * radius, 8 * radius), pygame.SRCALPHA)
+    large.fill((*color, 0))
+    pygame.draw.circle(large, color, large.get_rect().center, 4 * radius)
+    return pygame.transform.smoothscale(large, (2 * radius, 2 * radius))

@@ -1,0 +1,405 @@
+"""The start screen and the overlay for pyglet 2.1, and so also for arcade 3."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache, lru_cache
+from typing import Any, overload
+
+import pyglet
+from pyglet import gl
+from pyglet.math import Mat4
+from pyglet.window import key as keys
+
+from failover.hosting import Hosting
+from failover.rooms import GameTypes, Room, is_tryout
+from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
+from failover.ui.layout import Box, Card, Text
+from failover.ui.overlay_model import OverlayModel
+from failover.ui.overlay_view import Corner, OverlayView
+from failover.ui.screen import Screen
+from failover.ui.start_model import StartModel
+from failover.ui.start_view import StartView
+from failover.ui.theme import FONT_FAMILIES, Theme
+
+__all__ = ["Overlay", "start_screen"]
+
+FRAME_S = 1 / 60
+POINTS_PER_PIXEL = 72 / 96
+TEXT_LAYER = 9
+_DEFAULT_THEME = Theme()
+_MOTIONS = {
+    keys.MOTION_BACKSPACE: "backspace",
+    keys.MOTION_DELETE: "delete",
+    keys.MOTION_LEFT: "left",
+    keys.MOTION_RIGHT: "right",
+    keys.MOTION_BEGINNING_OF_LINE: "home",
+    keys.MOTION_END_OF_LINE: "end",
+}
+"""pyglet repeats these keys only as motions."""
+
+Window = pyglet.window.BaseWindow
+
+
+@overload
+def start_screen(
+    game: str, *, window: Window | None = None, title: str = "", theme: Theme = ..., **options: Any
+) -> Hosting: ...
+@overload
+def start_screen(
+    game: type[GameTypes[View, Lobby, Live]],
+    *,
+    window: Window | None = None,
+    title: str = "",
+    theme: Theme = ...,
+    **options: Any,
+) -> Room[View, Lobby, Live]: ...
+def start_screen(
+    game: type[Any] | str,
+    *,
+    window: Window | None = None,
+    title: str = "",
+    theme: Theme = _DEFAULT_THEME,
+    **options: Any,
+) -> OpenGame:
+    """Let the player host, join or continue a game, and return it once it is open. `failover try` skips this.
+
+    Call it before `pyglet.app.run` or `arcade.run`. Closing the window raises `SystemExit`.
+
+    Args:
+        game: Your `Game` subclass for a room, or the `game_id` for `share_hosting`.
+        window: The game's window, whose handlers do not run meanwhile. By default, the screen opens its own.
+        title: The heading. The default is made from `game`.
+        theme: The colors and the font.
+        options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
+    """
+    launcher = Launcher(game, **options)
+    if is_tryout():
+        return launcher.open("Player", None)
+    title = title or launcher.title
+    shown = window or pyglet.window.Window(640, 480, title)
+    toolkit = _Toolkit(shown, theme)
+    model = StartModel(launcher)
+    view = StartView(model, toolkit, theme, title)
+    start_input = _StartInput(view, toolkit)
+    hook = _Hook(shown, start_input.takes, lambda: toolkit.draw(view.cards, clears=True))
+    toolkit.free_pointer(True)
+    try:
+        while (opened := model.poll()) is None:
+            shown.switch_to()
+            view.update(shown.get_framebuffer_size(), time.monotonic())
+            shown.flip()
+            shown.dispatch_events()
+            if start_input.is_closed:
+                raise SystemExit
+            time.sleep(FRAME_S)
+        return opened
+    finally:
+        model.cancel()
+        toolkit.close()
+        hook.remove()
+        if window is None:
+            _close_without_ending_the_app(shown)
+        elif start_input.size is not None:
+            window.dispatch_event("on_resize", *start_input.size)
+
+
+def _close_without_ending_the_app(window: Window) -> None:
+    """pyglet ends its event loop when the last window closes, and remembers that for the next `run`."""
+    has_exit = pyglet.app.event_loop.has_exit
+    window.close()
+    pyglet.app.event_loop.has_exit = has_exit
+
+
+class _StartInput:
+    """Passes a window's events to a start screen instead of to the game, which may not be set up yet."""
+
+    def __init__(self, view: StartView, toolkit: _Toolkit) -> None:
+        self._view = view
+        self._toolkit = toolkit
+        self.is_closed = False
+        self.size: tuple[Any, ...] | None = None
+        """The arguments of the latest `on_resize`, which the game receives afterward."""
+
+    def takes(self, event: str, arguments: tuple[Any, ...]) -> bool:
+        match event, arguments:
+            case "on_close", _:
+                self.is_closed = True
+            case "on_resize", _:
+                self.size = arguments
+            case "on_text", (text,):
+                self._view.on_text(text)
+            case "on_text_motion", (motion,) if motion in _MOTIONS:
+                self._view.on_key(_MOTIONS[motion])
+            case "on_key_press", (symbol, modifiers):
+                name = _key_name(symbol)
+                if modifiers & keys.MOD_ACCEL and not modifiers & keys.MOD_ALT:  # AltGr types a character
+                    name = {"v": "paste", "a": "select all"}.get(name, name)
+                elif modifiers & keys.MOD_SHIFT:
+                    name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
+                if name not in _MOTIONS.values():
+                    self._view.on_key(name)
+            case _:
+                self._toolkit.handle_mouse(self._view, event, arguments)
+        return event.startswith("on_")  # the others are internal to pyglet
+
+
+class Overlay:
+    """Draws the code, the lobby, the prompt, notices and the list of players over each frame of a window.
+
+    It sees the window's input before any handler or arcade view, and draws just before each `flip`. The game only
+    has to poll as usual. A new overlay replaces the window's previous one.
+
+    Args:
+        game: The open room or `Hosting`.
+        window: The game's window.
+        corner: Where the code and the host appear: "topleft", "topright", "bottomleft" or "bottomright".
+        key: The key that lists the players, and that lets the keyboard answer a dialog.
+        lobby: Pass False if the game draws its own lobby.
+        bots: Whether the lobby lets the owner add bots.
+        theme: The colors and the font.
+    """
+
+    def __init__(
+        self,
+        game: Room[Any, Any, Any] | Hosting,
+        window: Window,
+        *,
+        corner: Corner = "topright",
+        key: int = keys.F2,
+        lobby: bool = True,
+        bots: bool = False,
+        theme: Theme = _DEFAULT_THEME,
+    ) -> None:
+        self._window = window
+        self._model = OverlayModel(game, lobby=lobby, bots=bots)
+        self._toolkit = _Toolkit(window, theme)
+        self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
+        self._hook = _Hook(window, self._takes, self._draw)
+
+    def notify(self, text: str) -> None:
+        """Show a notice of the game's own for a few seconds."""
+        self._model.notify(text)
+
+    def remove(self) -> None:
+        """Take the overlay off its window, as when the game returns to a menu."""
+        self._hook.remove()
+        self._toolkit.close()
+
+    def _draw(self) -> None:
+        self._view.update(self._window.get_framebuffer_size(), time.monotonic())
+        self._toolkit.free_pointer(self._view.dialog is not None)
+        self._toolkit.draw(self._view.cards)
+
+    def _takes(self, event: str, arguments: tuple[Any, ...]) -> bool:
+        view = self._view
+        match event, arguments:
+            case "on_key_press", (symbol, modifiers):
+                return view.on_key(_key_name(symbol), is_shifted=bool(modifiers & keys.MOD_SHIFT))
+            case "on_key_release", (symbol, _):
+                return view.on_key_release(_key_name(symbol))
+            case "on_text", _:
+                return view.is_holding_key
+            case "on_deactivate", _:
+                view.release_keys()
+        return self._toolkit.handle_mouse(view, event, arguments)
+
+
+class _Hook:
+    """Wraps a window's `dispatch_event` and `flip`.
+
+    The stack of handlers would not do: `@window.event` overwrites its top, and arcade pushes each view above it.
+    """
+
+    def __init__(
+        self, window: Window, takes: Callable[[str, tuple[Any, ...]], bool], draw: Callable[[], None]
+    ) -> None:
+        self._attributes = vars(window)
+        if earlier := self._attributes.get("_failover_hook"):
+            earlier.remove()
+        dispatch_event = window.dispatch_event
+        flip = window.flip
+
+        def dispatch_unless_taken(event: str, *arguments: Any) -> Any:
+            return pyglet.event.EVENT_HANDLED if takes(event, arguments) else dispatch_event(event, *arguments)
+
+        def draw_and_flip() -> None:
+            if window.context is not None:  # a handler may have closed the window
+                draw()
+            flip()
+
+        added = {"dispatch_event": dispatch_unless_taken, "flip": draw_and_flip, "_failover_hook": self}
+        self._replaced = {name: self._attributes.get(name) for name in added}
+        self._attributes.update(added)
+
+    def remove(self) -> None:
+        if self._attributes.get("_failover_hook") is self:
+            for name, value in self._replaced.items():
+                del self._attributes[name]
+                if value is not None:
+                    self._attributes[name] = value
+
+
+def _key_name(symbol: int) -> str:
+    if symbol in (keys.ENTER, keys.NUM_ENTER):
+        return "return"
+    return "tab" if symbol == 0xFE20 else keys.symbol_string(symbol).lstrip("_").lower()  # X11's Shift+Tab
+
+
+class _Toolkit:
+    """Measures and draws cards in the framebuffer's pixels. A label is slow to create, so unchanged ones stay."""
+
+    def __init__(self, window: Window, theme: Theme) -> None:
+        window.switch_to()
+        self._window = window
+        self._theme = theme
+        self._families = _font_families(theme)
+        self._batch = pyglet.graphics.Batch()
+        self._group = cache(pyglet.graphics.Group)
+        self._font = cache(self._load_font)
+        self._measure = lru_cache(4096)(self._compute_width)
+        self._drawn: dict[tuple[int, float, float, Box | Text], Any] = {}
+        self._shown: object = None
+        self._pointer: tuple[bool, bool] | None = None
+        """Whether the game's pointer was visible and exclusive, while a dialog has changed that."""
+
+    def measure(self, text: str, size: int, is_bold: bool) -> float:
+        return self._measure(text, size, is_bold)
+
+    def copy(self, text: str) -> None:
+        self._window.set_clipboard_text(text)
+
+    def paste(self) -> str:
+        return self._window.get_clipboard_text()
+
+    def quit(self) -> None:
+        self._window.dispatch_event("on_close")
+
+    def close(self) -> None:
+        self.free_pointer(False)
+        while self._drawn:
+            self._drawn.popitem()[1].delete()
+
+    def free_pointer(self, is_needed: bool) -> None:
+        """Show and release the pointer while it is needed, and then restore the game's settings."""
+        window = self._window
+        if is_needed and self._pointer is None:
+            self._pointer = (getattr(window, "_mouse_visible", True), getattr(window, "_mouse_exclusive", False))
+            self._set_pointer(is_freed=True)
+        elif not is_needed and self._pointer is not None:
+            self._set_pointer(is_freed=False)
+            self._pointer = None
+
+    def handle_mouse(self, view: Screen, event: str, arguments: tuple[Any, ...]) -> bool:
+        if event not in ("on_mouse_motion", "on_mouse_press", "on_mouse_release"):
+            return False
+        width, height = self._window.get_framebuffer_size()
+        ratio = width / max(1, self._window.width)
+        x = arguments[0] * ratio
+        y = height - arguments[1] * ratio
+        if event == "on_mouse_motion":
+            view.on_move(x, y)
+            return False
+        handler = view.on_press if event == "on_mouse_press" else view.on_release
+        return handler(x, y, arguments[2])
+
+    def draw(self, cards: tuple[Card, ...], *, clears: bool = False) -> None:
+        width, height = self._window.get_framebuffer_size()
+        if (cards, height) != self._shown:
+            self._shown = (cards, height)
+            wanted = [
+                (order, card.rect.x, height - card.rect.y, item)
+                for order, card in enumerate(cards)
+                for item in card.items
+            ]
+            for key in self._drawn.keys() - wanted:
+                self._drawn.pop(key).delete()
+            self._drawn |= {key: self._create(*key) for key in set(wanted) - self._drawn.keys()}
+        with _drawing_in_pixels(self._window, width, height):
+            if clears:
+                pyglet.shapes.Rectangle(0, 0, width, height, self._theme.background).draw()
+            self._batch.draw()
+
+    def _set_pointer(self, *, is_freed: bool) -> None:
+        assert self._pointer is not None
+        was_visible, was_exclusive = self._pointer
+        if was_exclusive:
+            self._window.set_exclusive_mouse(not is_freed)
+        if not was_visible:
+            self._window.set_mouse_visible(is_freed)
+
+    def _create(self, order: int, left: float, top: float, item: Box | Text) -> Any:
+        layer = item.layer if isinstance(item, Box) else TEXT_LAYER
+        group = self._group(order * (TEXT_LAYER + 1) + layer)
+        if isinstance(item, Text):
+            self._font(item.size, item.is_bold)  # the label then finds this font, with its fallbacks, in a cache
+            return pyglet.text.Label(
+                item.text,
+                left + item.x,
+                top - item.baseline,
+                font_name=self._families[0],
+                font_size=item.size * POINTS_PER_PIXEL,
+                weight="bold" if item.is_bold else "normal",
+                color=item.color,
+                dpi=96,
+                batch=self._batch,
+                group=group,
+            )
+        x, y, width, height = item.rect
+        place = (left + x, top - y - height, width, height)
+        if item.radius < 1:
+            return pyglet.shapes.Rectangle(*place, item.color, batch=self._batch, group=group)
+        radius = min(item.radius, width / 2, height / 2)
+        return pyglet.shapes.RoundedRectangle(*place, radius, color=item.color, batch=self._batch, group=group)
+
+    def _compute_width(self, text: str, size: int, is_bold: bool) -> float:
+        glyphs, positions = self._font(size, is_bold).get_glyphs(text)
+        return float(sum(each.advance for each in glyphs) + sum(each.x_advance for each in positions))
+
+    def _load_font(self, size: int, is_bold: bool) -> Any:
+        weight = "bold" if is_bold else "normal"
+        # Windows and macOS find fallback fonts by themselves.
+        families = self._families[:1] if sys.platform in ("win32", "darwin") else self._families
+        font, *fallbacks = (pyglet.font.load(each, size * POINTS_PER_PIXEL, weight, dpi=96) for each in families)
+        if not font.fallbacks:
+            for each in fallbacks:
+                font.add_fallback(each)
+        return font
+
+
+def _font_families(theme: Theme) -> list[Any]:
+    """Return the names of the installed fonts, in order of preference. None stands for pyglet's default."""
+    own = theme.font
+    if theme.has_font_file:
+        from pyglet.font.ttf import TruetypeInfo  # noqa: PLC0415  # most games do not need this import
+
+        pyglet.font.add_file(theme.font)
+        own = TruetypeInfo(theme.font).get_name("family") or ""
+    return [each for each in (own, *FONT_FAMILIES) if each and pyglet.font.have_font(each)] or [None]
+
+
+@contextmanager
+def _drawing_in_pixels(window: Window, width: int, height: int) -> Iterator[None]:
+    """Suspend the game's camera, viewport, depth test and clipping."""
+    projection = window.projection
+    view = window.view
+    viewport = (gl.GLint * 4)()
+    gl.glGetIntegerv(gl.GL_VIEWPORT, viewport)
+    switches = (gl.GL_BLEND, gl.GL_CULL_FACE, gl.GL_DEPTH_TEST, gl.GL_SCISSOR_TEST)
+    enabled = [each for each in switches if gl.glIsEnabled(each)]
+    for each in enabled:
+        gl.glDisable(each)
+    gl.glViewport(0, 0, width, height)
+    window.projection = Mat4.orthogonal_projection(0, max(1, width), 0, max(1, height), -255, 255)
+    window.view = Mat4()
+    try:
+        yield
+    finally:
+        window.projection = projection
+        window.view = view
+        gl.glViewport(*viewport)
+        for each in enabled:
+            gl.glEnable(each)

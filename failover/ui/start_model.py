@@ -1,0 +1,122 @@
+"""Decides what a start screen shows, whichever toolkit draws it. The `Launcher` does all of its I/O."""
+
+from __future__ import annotations
+
+from concurrent.futures import Future
+from datetime import datetime
+from typing import Literal
+
+from failover import BadSettings, FailoverError, UsageError
+from failover.rooms import SavedRoom
+from failover.ui.launcher import Launcher, OpenGame, Target
+
+NAME_BYTES_MAX = 64
+
+Place = Literal["name", "host", "code", "saved"]
+
+
+class StartModel:
+    """The state of a start screen. Assign what the player types to `name` and `code`, and `poll` in each frame."""
+
+    def __init__(self, launcher: Launcher) -> None:
+        self._launcher = launcher
+        self._opening: Future[OpenGame] | None = None
+        self._last_error = ""
+        self.name: str = launcher.load_name()
+        """The contents of the name field. It starts with the name that the player used last."""
+        self.code: str = ""
+        """The contents of the field for a code or a ticket."""
+        self.saved: list[SavedRoom] = launcher.list_saved()
+        """The games that the player can continue, newest first."""
+        self.progress: str = ""
+        """What the screen is waiting for, such as "Connecting", or "" if no game is being opened."""
+        self.error: str = ""
+        """A sentence on why the last attempt has failed, or ""."""
+        self.place: Place = "name"
+        """The part of the screen to which `progress` and `error` belong: "name", "host", "code" or "saved"."""
+
+    def host(self) -> None:
+        """Start creating a game."""
+        if self.check_name():
+            self._open(None, "host", "Starting the game")
+
+    def join(self) -> None:
+        """Start joining the game to which `code` leads."""
+        if not self.check_name():
+            return
+        if self.code.strip():
+            self._open(self.code.strip(), "code", "Connecting")
+        else:
+            self._fail("code", "Enter the code that another player's screen shows.")
+
+    def resume(self, saved: SavedRoom) -> None:
+        """Start opening an item of `saved`, under the name with which it was played."""
+        self._open(saved, "saved", "Opening the saved game")
+
+    def cancel(self) -> None:
+        """Stop waiting for the game that is being opened, if any."""
+        opening = self._opening
+        self._opening = None
+        self.progress = ""
+        if opening is not None and not opening.cancel() and opening.exception() is None:
+            opening.result().close()
+
+    def poll(self) -> OpenGame | None:
+        """Return the game once it is open. A failure sets `error`, unless it is a bug in the program."""
+        opening = self._opening
+        if opening is None or not opening.done():
+            return None
+        self._opening = None
+        self.progress = ""
+        try:
+            return opening.result()
+        except FailoverError as error:
+            if type(error) in (UsageError, BadSettings):
+                raise
+            self._fail(self.place, self._explain(str(error)))
+            self.saved = self._launcher.list_saved()
+            return None
+
+    def check_name(self) -> bool:
+        """Return whether `name` can be used. If not, set `error`."""
+        name = self.name.strip()
+        if not name:
+            self._fail("name", "Enter your name.")
+        elif len(name.encode(errors="replace")) > NAME_BYTES_MAX:
+            self._fail("name", "This name is too long.")
+        else:
+            return True
+        return False
+
+    @staticmethod
+    def describe(saved: SavedRoom) -> tuple[str, str]:
+        """Return the two labels of a saved game, such as "Ada with Ben, Cyn" and "Mar 7, 21:40"."""
+        others = list(saved.players)
+        if saved.name in others:
+            others.remove(saved.name)
+        players = f"{saved.name} with {', '.join(others)}" if others else saved.name
+        when = datetime.fromtimestamp(saved.saved_at)
+        return players, f"{when:%b} {when.day}, {when:%H:%M}"
+
+    def _open(self, target: Target, place: Place, progress: str) -> None:
+        self.cancel()
+        if place != "saved":
+            self._launcher.save_name(self.name.strip())
+        self._opening = self._launcher.start_opening(self.name.strip(), target)
+        self.place = place
+        self.progress = progress
+        self.error = ""
+
+    def _fail(self, place: Place, sentence: str) -> None:
+        self.cancel()
+        self.place = place
+        self.error = sentence
+
+    def _explain(self, message: str) -> str:
+        """Turn an error message into a sentence. Lengthy advice appears only if the same error happens again."""
+        clauses = " ".join(message.split()).split("; ")
+        if len(message) > 160 and message != self._last_error:
+            clauses = [clauses[0], "check the code, and try again"] if self.place == "code" else clauses
+        self._last_error = message
+        sentence = "; ".join(clauses).rstrip(".")
+        return f"{sentence[:1].upper()}{sentence[1:]}."

@@ -1,0 +1,207 @@
+"""Lays out a start screen in a window, and edits its two text fields."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from functools import partial
+
+from failover.rooms import SavedRoom
+from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style
+from failover.ui.screen import MARGIN, Screen, Size, Toolkit
+from failover.ui.start_model import Place, StartModel
+from failover.ui.theme import Theme
+
+WIDTH = 440
+SAVED_PER_PAGE = 2
+LENGTHS_MAX = {"name": 64, "code": 4096}
+
+
+class StartView(Screen):
+    """Takes all of the window's input. The names of the two fields are those of the model's attributes."""
+
+    def __init__(self, model: StartModel, toolkit: Toolkit, theme: Theme, title: str) -> None:
+        super().__init__(toolkit, theme)
+        self._model = model
+        self._title = title
+        self._page = 0
+        self._after_caret = 0
+        """How many characters of the selected field follow the caret."""
+        self._is_all_marked = False
+        """Whether the next edit replaces the whole field."""
+        self._dots = ""
+        self._size = (0, 0)
+        self._select_field("code" if model.name else "name")
+
+    def update(self, size: Size, now: float) -> None:
+        """Lay out `cards` for this frame."""
+        self._dots = "." * (1 + int(3 * now) % 3)
+        card = self._centered(self._build, size)
+        if self.cards and size == self._size:  # a message must not move the buttons above it
+            card = card.moved_to(card.rect.x, min(self.cards[0].rect.y, size[1] - card.rect.height - MARGIN / 2))
+        self._size = size
+        self.cards = (card,)
+
+    def on_text(self, text: str) -> None:
+        """Insert typed or pasted text into the selected field."""
+        if text := re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufeff]", "", text):
+            before, after = self._split_at_caret()
+            self._set_field(before + text, after)
+
+    def on_key(self, key: str) -> None:
+        """Handle a key, given its name in lowercase, or one of "shift+tab", "paste" and "select all"."""
+        before, after = self._split_at_caret()
+        match key:
+            case "tab" | "down" | "shift+tab" | "up" if self.cards:
+                self._select_next(self.cards[0], 1 if key in ("tab", "down") else -1)
+                self._select_field(self._selected)
+            case "return":
+                self._submit()
+            case "escape":
+                self._model.cancel()
+            case "paste":
+                self._paste(self._selected)
+            case "select all":
+                self._is_all_marked = True
+            case "backspace":
+                self._set_field(before[:-1], after)
+            case "delete":
+                self._set_field(before, after[1:])
+            case "left" | "right" | "home" | "end":
+                length = len(self._field_text())
+                step = {"left": 1, "right": -1, "home": length, "end": -length}[key]
+                self._after_caret = min(max(self._after_caret + step, 0), length)
+                self._is_all_marked = False
+
+    def _activate(self, button: Button) -> None:
+        super()._activate(button)
+        if self._model.error and self._model.place in LENGTHS_MAX and button.name in ("host", "join"):
+            self._select_field(self._model.place)
+
+    def _submit(self) -> None:
+        buttons = self._buttons(self.cards[0]) if self.cards else {}
+        if self._selected == "name":
+            self._select_field("code")
+        elif button := buttons.get("join" if self._selected == "code" else self._selected):
+            self._activate(button)
+
+    def _select_field(self, name: str) -> None:
+        self._selected = name
+        self._after_caret = 0
+        self._is_all_marked = False
+
+    def _field_text(self) -> str:
+        return str(getattr(self._model, self._selected)) if self._selected in LENGTHS_MAX else ""
+
+    def _split_at_caret(self) -> tuple[str, str]:
+        text = "" if self._is_all_marked else self._field_text()
+        caret = max(0, len(text) - self._after_caret)
+        return text[:caret], text[caret:]
+
+    def _set_field(self, before: str, after: str) -> None:
+        if self._selected in LENGTHS_MAX:
+            setattr(self._model, self._selected, before[: LENGTHS_MAX[self._selected] - len(after)] + after)
+            self._after_caret = len(after)
+            self._is_all_marked = False
+            self._model.error = ""
+
+    def _paste(self, name: str) -> None:
+        """A pasted code replaces the field's contents, because nothing can be added to a code."""
+        if name != "name":
+            self._select_field("code")
+            self._is_all_marked = True
+        self.on_text(self._toolkit.paste().strip())
+        self._is_all_marked = False
+
+    def _turn_page(self) -> None:
+        self._page += 1
+
+    def _build(self, style: Style) -> Card:
+        model = self._model
+        card = CardBuilder(style, WIDTH, padding=24)
+        card.append_heading(self._title, style.theme.text, size=26)
+        self._append_caption(card, "Your name")
+        self._add_field(card, "name", card.inner_width, "")
+        self._end_row(card, "name")
+        host = self._opening_button("host", Button("host", "Host a game", model.host, is_main=not model.code))
+        card.add_button(Rect(card.left, card.y, card.inner_width, BUTTON_HEIGHT), host)
+        self._end_row(card, "host")
+        self._append_caption(card, "Or join with a code or a ticket")
+        self._add_field(card, "code", card.inner_width - 160, "XXXX-XXXX")
+        join = self._opening_button("code", Button("join", "Join", model.join, is_main=bool(model.code)))
+        card.add_button(Rect(card.right - 152, card.y, 76, BUTTON_HEIGHT), join)
+        paste = Button("paste", "Paste", partial(self._paste, "code"))
+        card.add_button(Rect(card.right - 68, card.y, 68, BUTTON_HEIGHT), paste)
+        self._end_row(card, "code")
+        if model.saved or model.place == "saved":
+            self._append_saved(card)
+        card.y -= GAP
+        return card.finish()
+
+    def _opening_button(self, place: Place, button: Button) -> Button:
+        """Disable a button while it waits, so that a double click neither repeats nor cancels the attempt."""
+        return replace(button, is_enabled=not (self._model.progress and self._model.place == place))
+
+    def _append_caption(self, card: CardBuilder, text: str) -> None:
+        card.append_paragraph(text, card.style.theme.hint, SMALL_SIZE)
+        card.y -= GAP / 2
+
+    def _end_row(self, card: CardBuilder, place: Place) -> None:
+        model = self._model
+        theme = card.style.theme
+        card.y += BUTTON_HEIGHT + GAP
+        if model.place == place and model.error:
+            card.append_paragraph(model.error, theme.error, SMALL_SIZE)
+        elif model.place == place and model.progress:
+            cancel = Button("cancel", "Cancel", model.cancel)
+            card.add_text(model.progress + self._dots, card.left, card.y + 12, theme.warning, SMALL_SIZE)
+            card.add_button(Rect(card.right - 68, card.y, 68, 24), cancel, SMALL_SIZE)
+            card.y += 24 + GAP
+        card.y += GAP
+
+    def _add_field(self, card: CardBuilder, name: Place, width: float, placeholder: str) -> None:
+        style = card.style
+        theme = style.theme
+        rect = Rect(card.left, card.y, width, BUTTON_HEIGHT)
+        middle = card.y + BUTTON_HEIGHT / 2
+        card.add_target(rect, Button(name, "", partial(self._select_field, name)))
+        card.add_box(rect, theme.background)
+        text: str = getattr(self._model, name)
+        caret = len(text) - self._after_caret if name == self._selected else 0
+        start = max(0, caret - 80)
+        while style.width_of(text[start:caret]) > width - 36:
+            start += 1
+        visible = style.shorten(text[start : start + 100], width - 20)
+        card.add_text(visible or placeholder, rect.x + 10, middle, theme.text if text else theme.control)
+        if name == self._selected and self._is_all_marked:
+            card.add_box(Rect(rect.x + 9, middle - 10, style.width_of(visible) + 2, 20), theme.accent, layer=4)
+        elif name == self._selected:
+            x = rect.x + 10 + style.width_of(text[start:caret])
+            card.add_box(Rect(x, middle - 10, 1.5, 20), theme.text, radius=0, layer=4)
+
+    def _append_saved(self, card: CardBuilder) -> None:
+        saved = self._model.saved
+        if self._page * SAVED_PER_PAGE >= len(saved):
+            self._page = 0
+        first = self._page * SAVED_PER_PAGE
+        caption_y = card.y
+        self._append_caption(card, "Or continue a game")
+        card.y += GAP / 2
+        for index, each in enumerate(saved[first : first + SAVED_PER_PAGE], first):
+            self._add_saved(card, index, each)
+            card.y += BUTTON_HEIGHT + GAP
+        if len(saved) > SAVED_PER_PAGE:
+            more = Button("more", "Older" if first + SAVED_PER_PAGE < len(saved) else "Newest", self._turn_page)
+            card.add_button(Rect(card.right - 68, caption_y - 2, 68, 22), more, SMALL_SIZE)
+        card.y -= BUTTON_HEIGHT + GAP
+        self._end_row(card, "saved")
+
+    def _add_saved(self, card: CardBuilder, index: int, saved: SavedRoom) -> None:
+        style = card.style
+        players, when = self._model.describe(saved)
+        middle = card.y + BUTTON_HEIGHT / 2
+        button = self._opening_button("saved", Button(f"saved {index}", "", partial(self._model.resume, saved)))
+        card.add_button(Rect(card.left, card.y, card.inner_width, BUTTON_HEIGHT), button)
+        card.add_text(when, card.right - 12, middle, style.theme.hint, SMALL_SIZE, align="right")
+        room = card.inner_width - 36 - style.width_of(when, SMALL_SIZE)
+        card.add_text(style.shorten(players[:100], room), card.left + 12, middle, style.theme.text)

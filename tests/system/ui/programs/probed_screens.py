@@ -1,0 +1,52 @@
+"""Runs a program, and describes what `failover.ui` shows in its window: `probed_screens.py FILE SCRIPT ...`.
+
+FILE is replaced by JSON with the X window ID, and with each line of text, its position and whether a click works.
+"""
+
+import json
+import runpy
+import sys
+from pathlib import Path
+
+from failover.ui.layout import Text
+from failover.ui.overlay_view import OverlayView
+from failover.ui.start_view import StartView
+
+
+def describe(cards):
+    for card in cards:
+        for item in card.items:
+            if isinstance(item, Text):
+                x = item.x + 3
+                y = item.baseline - 3
+                is_clickable = any(rect.contains(x, y) and button.is_enabled for rect, button in card.targets)
+                yield [item.text, card.rect.x + x, card.rect.y + y, is_clickable]
+
+
+def window_id(view):
+    if hasattr(view._toolkit, "_window"):  # pyglet
+        return view._toolkit._window._window
+    return sys.modules["pygame"].display.get_wm_info()["window"]
+
+
+def probe(view_class, path):
+    update = view_class.update
+    written = None
+
+    def update_and_describe(view, size, now):
+        nonlocal written
+        update(view, size, now)
+        if view.cards != written:
+            written = view.cards
+            frame = {"window": str(window_id(view)), "lines": list(describe(view.cards))}
+            path.with_suffix(".tmp").write_text(json.dumps(frame), encoding="utf-8")
+            path.with_suffix(".tmp").replace(path)
+
+    view_class.update = update_and_describe
+
+
+probe(StartView, Path(sys.argv[1]))
+probe(OverlayView, Path(sys.argv[1]))
+del sys.argv[:2]
+sys.path[0] = str(Path(sys.argv[0]).parent)
+runpy.run_path(sys.argv[0], run_name="__main__")

@@ -1,0 +1,44 @@
+"""The samples of docs/screens.md, exactly as printed."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.readme import blocks
+from tests.system.support.program import Program
+from tests.system.ui.support.ready_made import ScreensWindow
+
+RULES, PYGAME, PYGLET, TERMINAL = blocks("docs/screens.md")
+
+
+def save(folder: Path, sample: str) -> Path:
+    (folder / "rules.py").write_text(RULES, encoding="utf-8")
+    (folder / "game.py").write_text(sample, encoding="utf-8")
+    return folder / "game.py"
+
+
+@pytest.mark.parametrize("sample", [PYGAME, PYGLET], ids=["pygame", "pyglet"])
+def test_a_click_in_the_window_places_a_dot_under_the_overlay(display, tmp_path, sample):
+    with ScreensWindow(display, tmp_path / "Ada", save(tmp_path, sample)) as ada:
+        ada.host("Ada")
+        ada.click("Ready")
+        ada.hides("Lobby")
+        empty = ada.pixels().at(100, 400)
+        ada.click_at(100, 400)
+        ada.wait(lambda: ada.pixels().at(100, 400) != empty, "the dot")
+        assert ada.pixels().at(700, 14) == (26, 29, 41)  # the badge
+        assert ada.close() == 0
+        assert "Traceback" not in ada.process.output
+
+
+def test_failover_try_skips_the_start_screen(tmp_path, relaxed_timing):
+    with Program(sys.executable, "-m", "failover", "try", "-n", "2", save(tmp_path, TERMINAL)) as command:
+        command.expect(r"(?s)(Type /ready.*){2}")
+        command.type("a /ready")
+        command.expect(r"2 Ben \| The match has started")
+        command.type("2 hello")
+        command.expect(r"1 Ada \| Dots: \[\(5, 0\)\]")
+        assert "Your name" not in command.output
+        command.type("q")
+        assert command.finish() == 0
