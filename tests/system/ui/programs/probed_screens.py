@@ -33,16 +33,17 @@ def probe(view_class, path):
     update = view_class.update
     written = None
 
-    def update_and_describe(view, size, now):
+    def describe_and_update(view, size, now):
         nonlocal written
-        update(view, size, now)
-        if view.cards != written:
+        # Describe the previous frame, which is on the screen. pyglet can lose keys before its first one.
+        if view.cards and view.cards != written:
             written = view.cards
             frame = {"window": str(window_id(view)), "lines": list(describe(view.cards))}
             path.with_suffix(".tmp").write_text(json.dumps(frame), encoding="utf-8")
             path.with_suffix(".tmp").replace(path)
+        update(view, size, now)
 
-    view_class.update = update_and_describe
+    view_class.update = describe_and_update
 
 
 probe(StartView, Path(sys.argv[1]))

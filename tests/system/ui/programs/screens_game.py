@@ -1,7 +1,7 @@
 """A counting game with the ready-made screens: `screens_game.py FRONT_END [SIZE [light]]`.
 
 FRONT_END is pygame, pyglet, arcade or terminal. Space, or the line "add", adds one. The program prints the count,
-and the keys and clicks that reach the game.
+the failures that the room would survive, and the keys and clicks that reach the game.
 """
 
 import sys
@@ -24,13 +24,20 @@ class CountTogether(Game[list[int]]):
         count[0] += 1
 
 
+reported = {}
+
+
 def report(*words):
     print(*words, flush=True)
 
 
 def poll(room, timeout=0.0):
-    if room.poll(timeout) and room.view:
-        report("count", room.view[0])
+    room.poll(timeout)
+    facts = {"count": room.view and room.view[0], "survives": room.failures_survived}
+    for name, value in facts.items():
+        if reported.get(name) != value:
+            report(name, value)
+    reported.update(facts)
 
 
 def play_in_terminal():
@@ -77,7 +84,7 @@ def play_in_pygame(size, color):
 def on_key(room, symbol):
     import pyglet
 
-    report("key", pyglet.window.key.symbol_string(symbol).lower().replace("enter", "return"))
+    report("key", pyglet.window.key.symbol_string(symbol).lstrip("_").lower().replace("enter", "return"))
     if symbol == pyglet.window.key.SPACE:
         room.send(CountTogether.add)
 
