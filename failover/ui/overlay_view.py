@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, Literal, get_args
 
@@ -132,8 +133,9 @@ class OverlayView(Screen):
         self._state = state = self._model.state()
         has_match_started = bool(before.lobby_text and not state.lobby_text)
         has_new_question = _question(state.prompt) != _question(before.prompt)
-        if has_new_question and _question(state.prompt):
+        if (has_new_question and state.prompt is not None) or state.lobby_actions != before.lobby_actions:
             self._clickable_at = self._now + CLICK_DELAY_S
+        if has_new_question:
             self._pressed = dict.fromkeys(self._pressed, "")
         if self._is_open and (has_new_question or has_match_started):
             self._toggle()
@@ -257,7 +259,7 @@ class OverlayView(Screen):
                 card.append_paragraph(choice.loss, card.style.theme.warning, SMALL_SIZE)
 
     def _guarded(self, button: Button) -> Button:
-        return Button(button.name, button.label, button.run, is_enabled=self._now >= self._clickable_at)
+        return replace(button, is_enabled=self._now >= self._clickable_at)
 
     def _append_key_hint(self, card: CardBuilder) -> None:
         key = self._key.upper()
@@ -282,11 +284,11 @@ class OverlayView(Screen):
 
     def _append_lobby(self, card: CardBuilder) -> None:
         card.append_paragraph(self._state.lobby_text, card.style.theme.hint, SMALL_SIZE)
-        buttons = [
-            # Both states of the Ready button have one name, so that it stays selected.
-            Button(each.name.removeprefix("un"), each.label, each.run, is_main=each.name == "ready")
-            for each in self._state.lobby_actions
-        ]
+        buttons = []
+        for action in self._state.lobby_actions:
+            name = "ready" if action.name == "unready" else action.name  # the button stays selected
+            button = Button(name, action.label, action.run, is_main=action.name == "ready")
+            buttons.append(self._guarded(button) if name == "start" else button)  # it appears where Ready was
         card.append_buttons(buttons)
 
     def _players(self, style: Style) -> Card:
@@ -354,5 +356,5 @@ class OverlayView(Screen):
 
 
 def _question(prompt: Prompt[Any] | None) -> object:
-    """Return what identifies a prompt's buttons. It is falsy for no prompt, and ignores the countdown."""
+    """Return what identifies a prompt's buttons. It ignores the countdown."""
     return prompt and (prompt.choices, prompt.is_urgent)

@@ -126,6 +126,7 @@ class Overlay:
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._toolkit = _Toolkit(theme)
         self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
+        self._keys_down: set[int] = set()
 
     def filter(self, events: Iterable[pygame.event.Event]) -> list[pygame.event.Event]:
         """Handle the input that is meant for the overlay, and return the rest: `filter(pygame.event.get())`."""
@@ -137,6 +138,7 @@ class Overlay:
             surface = _window()
             if not self._view.cards:  # the first frame
                 _check_window()
+        self._release_lost_keys()
         self._view.update(surface.get_size(), time.monotonic())
         self._toolkit.free_pointer(self._view.dialog is not None)
         self._toolkit.draw(surface, self._view.cards)
@@ -145,10 +147,17 @@ class Overlay:
         """Show a notice of the game's own for a few seconds."""
         self._model.notify(text)
 
+    def _release_lost_keys(self) -> None:
+        """A key's release may never reach `filter`, as when the game has another loop for its menu."""
+        for key in [each for each in self._keys_down if not pygame.key.get_pressed()[each]]:
+            self._keys_down.remove(key)
+            self._view.on_key_release(_key_name(key))
+
     def _takes(self, event: pygame.event.Event) -> bool:
         view = self._view
         if event.type == pygame.KEYDOWN:
             is_shifted = bool(getattr(event, "mod", 0) & pygame.KMOD_SHIFT)
+            self._keys_down.add(event.key)
             return view.on_key(_key_name(event.key), is_shifted=is_shifted)
         if event.type == pygame.KEYUP:
             return view.on_key_release(_key_name(event.key))

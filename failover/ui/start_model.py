@@ -6,11 +6,12 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import Literal
 
-from failover import BadSettings, FailoverError, UsageError
+from failover import BadSettings, FailoverError, Unreachable, UsageError
 from failover.rooms import SavedRoom
 from failover.ui.launcher import Launcher, OpenGame, Target
 
 NAME_BYTES_MAX = 64
+SENTENCE_MAX = 160
 
 Place = Literal["name", "host", "code", "saved"]
 
@@ -73,7 +74,7 @@ class StartModel:
         except FailoverError as error:
             if type(error) in (UsageError, BadSettings):
                 raise
-            self._fail(self.place, self._explain(str(error)))
+            self._fail(self.place, self._explain(error))
             self.saved = self._launcher.list_saved()
             return None
 
@@ -112,11 +113,12 @@ class StartModel:
         self.place = place
         self.error = sentence
 
-    def _explain(self, message: str) -> str:
+    def _explain(self, error: FailoverError) -> str:
         """Turn an error message into a sentence. Lengthy advice appears only if the same error happens again."""
-        clauses = " ".join(message.split()).split("; ")
-        if len(message) > 160 and message != self._last_error:
-            clauses = [clauses[0], "check the code, and try again"] if self.place == "code" else clauses
+        message = " ".join(str(error).split())
+        sentence = message.rstrip(".")
+        may_be_typo = isinstance(error, Unreachable) and self.place == "code"
+        if may_be_typo and len(message) > SENTENCE_MAX and message != self._last_error:
+            sentence = f"{message.partition('; ')[0]}; check the code, and try again"
         self._last_error = message
-        sentence = "; ".join(clauses).rstrip(".")
         return f"{sentence[:1].upper()}{sentence[1:]}."

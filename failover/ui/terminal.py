@@ -109,8 +109,7 @@ class Overlay:
         self._lines: list[str] = []
         self._has_input_ended = False
         self._changed: Reply[None] = Reply()
-        if self._state.host_name:
-            self._model.notify(f"{self._state.host_name} is the host. Type /help for the commands.")
+        self._has_named_host = False
         self._print_changes()
         game.add_listener(self._print_changes)
         _keyboard.send_lines_to(self._on_line)
@@ -144,6 +143,9 @@ class Overlay:
             state = self._state = self._model.state()
             if not state.is_closed:
                 self._print_if_new("code", _describe_code(state))
+            if state.host_name and not self._has_named_host:
+                self._has_named_host = True
+                _write(f"{state.host_name} is the host. Type /help for the commands.")
             for notice in self._model.take_notices():
                 _write(notice)
             self._print_if_new("prompt", _describe_prompt(state))

@@ -94,8 +94,8 @@ def play_in_pyglet(size, color):
 
     from failover.ui.pyglet import Overlay, start_screen
 
-    window = pyglet.window.Window(*size)
-    with start_screen(CountTogether, window=window) as room:
+    with start_screen(CountTogether) as room:
+        window = pyglet.window.Window(*size)
         Overlay(room, window)
         discs = [
             pyglet.shapes.Circle(x, x * 7 % size[1], 40, color=(60, 140, 220)) for x in range(60, size[0], 170)
@@ -135,8 +135,8 @@ def play_in_arcade(size, color):
         def on_mouse_press(self, x, y, button, modifiers):
             report("click")
 
-    with start_screen(CountTogether) as room:
-        window = arcade.Window(*size, update_rate=1 / 20, draw_rate=1 / 20)
+    window = arcade.Window(*size, update_rate=1 / 20, draw_rate=1 / 20)
+    with start_screen(CountTogether, window=window) as room:
         camera = arcade.Camera2D(zoom=1.3)
         Overlay(room, window)
         window.run(Playing())

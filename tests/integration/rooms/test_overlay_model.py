@@ -1,0 +1,86 @@
+"""What an overlay shows about a room."""
+
+import trio
+
+from failover.rooms import HostMigrated, PlayerChanged
+from failover.ui import OverlayModel
+from tests.unit.rooms.support.games import Diary
+
+
+class WatchedDiary(Diary):
+    max_spectators = 1
+
+
+def notes(model):
+    return {row.name: row.notes for row in model.state().players}
+
+
+def actions(model):
+    return {each.name: each.run for each in model.state().lobby_actions}
+
+
+async def test_a_crash_is_one_notice_and_the_game_still_gets_its_events(party):
+    ada, ben, _ = await party.match()
+    model = OverlayModel(ben.room)
+    await ada.crash()
+    await ben.until(lambda room: ben.seen(HostMigrated) and not room.players[0].is_connected)
+    assert model.take_notices() == [f"Ada stopped responding. {ben.room.host_name} is now the host."]
+    assert ben.seen(PlayerChanged)[-1] == PlayerChanged("disconnected", "Ada", 0)
+    assert notes(model)["Ada"] == ("Disconnected",)
+
+
+async def test_the_lobby_says_what_the_match_is_waiting_for(party):
+    ada = await party.open(WatchedDiary, "Ada")
+    model = OverlayModel(ada.room, bots=True)
+    assert model.state().lobby_text == "The next match starts when everyone is ready."
+    await actions(model)["ready"]()
+    assert model.state().lobby_text == "Waiting for more players."
+
+    ben = await party.open(WatchedDiary, "Ben", ada.room.code)
+    cyn = await party.open(WatchedDiary, "Cyn", ada.room.code, plays=False)
+    await actions(model)["bot"]()
+    assert model.state().lobby_text == "Waiting for Ben to get ready."
+    assert list(actions(OverlayModel(ben.room, bots=True))) == ["ready"]
+    assert list(actions(OverlayModel(cyn.room))) == []
+    assert OverlayModel(ben.room, lobby=False).state().lobby_text == ""
+
+    await actions(model)["start"]()
+    assert model.state().lobby_text == ""
+    await ada.room.send(WatchedDiary.finish)
+    assert model.state().is_match_over
+    assert model.state().lobby_actions[0].label == "Play again"
+
+
+async def test_only_the_owner_can_kick_and_that_includes_bots_and_spectators(party):
+    ada, ben = await party.lobby(WatchedDiary, ("Ada", "Ben"))
+    cyn = await party.open(WatchedDiary, "Cyn", ada.room.code, plays=False)
+    await ada.room.add_bot()
+    await trio.sleep(5)
+    ben.seen()
+    model = OverlayModel(ada.room)
+    kicked = OverlayModel(cyn.room)
+    rows = model.state().players
+    assert [(row.name, row.notes[-1:]) for row in rows if row.name != "Ben"] == [
+        ("Ada", ("Host",)),
+        ("Bot", ("Bot",)),
+        ("Cyn", ("Watching",)),
+    ]
+    assert "Next host" in notes(model)[ada.room.next_host_name]
+    assert [row.name for row in rows if row.ping_ms] == ["Ben", "Cyn"]
+    assert not any(row.kick for row in OverlayModel(ben.room).state().players)
+
+    assert rows[0].kick is None
+    await rows[2].kick()
+    await rows[3].kick()
+    assert list(notes(model)) == ["Ada", "Ben"]
+    await cyn.until(lambda room: room.is_closed)
+    assert kicked.state().is_closed
+    assert "removed" in kicked.state().prompt.text
+    assert kicked.state().lobby_text == ""
+
+
+async def test_a_notice_cannot_control_the_terminal(party):
+    ada = await party.open(Diary, "Ada")
+    model = OverlayModel(ada.room)
+    model.notify("one\n\x1b[2Jtwo\0")
+    assert model.take_notices() == ["one [2Jtwo "]

@@ -1,0 +1,64 @@
+"""The terminal's screens, with input as people really type and pipe it."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.waiting import DEADLINE_S
+from tests.system.support.program import Program
+
+COMMAND = (sys.executable, ROOT / "tests" / "system" / "ui" / "programs" / "screens_game.py", "terminal")
+
+pytestmark = pytest.mark.usefixtures("rooms_folder", "relaxed_timing")
+
+
+def run(typed, encoding):
+    environment = os.environ | {"PYTHONIOENCODING": encoding}
+    done = subprocess.run(
+        COMMAND, input=typed, env=environment, capture_output=True, timeout=DEADLINE_S, check=False
+    )
+    assert (done.returncode, done.stderr) == (0, b"")
+    return done.stdout.decode(encoding)
+
+
+def test_mistakes_get_a_sentence_and_other_lines_reach_the_game():
+    lines = [b"\xef\xbb\xbf", b"x" * 65, b" Zo\xeb ", b"10.0.0.1", b"", b"/ALONE", b"/kick", b"/dance", b"ready"]
+    output = run(b"\r\n".join(lines), "utf-8")
+    for expected in (
+        "Enter your name.",
+        "This name is too long.",
+        "This is an IP address; enter the game's code instead",
+        "In the lobby: Zo\ufffd.",
+        "/ALONE is not available now.",
+        "as in: /kick Ben",
+        "line /dance",
+        "line ready",
+    ):
+        assert expected in output
+
+
+def test_a_name_that_the_terminal_cannot_show_is_replaced(rooms_folder):
+    rooms_folder.mkdir()
+    (rooms_folder / "player-name.txt").write_text("李 Li", encoding="utf-8")
+    assert "? Li is the host." in run(b"\n\n", "ascii")
+
+
+def test_the_end_of_the_input_leaves_the_start_screen_quietly():
+    assert run(b"Ada\n", "utf-8").rstrip().endswith("to host one:")
+
+
+def test_a_match_is_continued_after_a_crash():
+    with Program(*COMMAND) as ada:
+        ada.type("Ada", "")
+        ada.expect("Type /ready")
+        ada.type("/ready")
+        ada.expect("count 0")
+        ada.type("add")
+        ada.expect("count 1")
+    with Program(*COMMAND) as ada:
+        ada.type("", "1")
+        ada.expect("count 1")
+        assert ada.finish() == 0
