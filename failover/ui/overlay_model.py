@@ -94,6 +94,8 @@ class OverlayState:
     """Why the player is waiting, with any choices; see `Room.prompt`."""
     players: tuple[PlayerRow, ...]
     """Everyone in the game, in the order of their seats, followed by the spectators."""
+    can_kick: bool
+    """Whether this player may kick any of `players`."""
     lobby_text: str
     """A sentence on what the next match is waiting for, or "" if there is no lobby to show."""
     lobby_actions: tuple[LobbyAction, ...]
@@ -133,8 +135,11 @@ class OverlayModel:
         """Return the notices since the last call, such as "Ada crashed. Ben is now the host."."""
         return [self._notices.popleft() for _ in range(len(self._notices))]
 
-    def state(self) -> OverlayState:
-        """Return what to show now. A few calls a second are enough."""
+    def state(self, *, with_players: bool = True) -> OverlayState:
+        """Return what to show now. A few calls a second are enough.
+
+        Listing the players takes most of the time. With `with_players=False`, only a lobby lists them.
+        """
         game = self._game
         prompt = game.prompt
         lobby_text = ""
@@ -142,12 +147,16 @@ class OverlayModel:
         if isinstance(game, Room) and self._has_lobby and game.phase in ("lobby", "over") and not game.is_closed:
             lobby_text = _describe_lobby(game)
             lobby_actions = self._lobby_actions(game)
+        players: tuple[PlayerRow, ...] = ()
+        if with_players or lobby_text:
+            players = _room_rows(game) if isinstance(game, Room) else _hosting_rows(game)
         return OverlayState(
             code="" if game.code == game.ticket else game.code,
             ticket=game.ticket,
             host_name=game.host_name,
             prompt=prompt,
-            players=_room_rows(game) if isinstance(game, Room) else _hosting_rows(game),
+            players=players,
+            can_kick=any(each.kick for each in players),
             lobby_text=lobby_text,
             lobby_actions=lobby_actions,
             is_match_over=isinstance(game, Room) and game.phase == "over",
@@ -221,7 +230,8 @@ def _describe_lobby(room: Room[Any, Any, Any]) -> str:
 
 def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
     own_id = fingerprint(MemberId(room.player.id))
-    computers = {each.player_id: _computer_row(room, each, own_id) for each in room.computers}
+    next_host_name = room.next_host_name
+    computers = {each.player_id: _computer_row(each, own_id, next_host_name) for each in room.computers}
     is_playing = room.phase == "playing"
     rows = []
     for player in room.players if is_playing else (*room.lineup, *room.absent):
@@ -241,23 +251,24 @@ def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
 def _hosting_rows(hosting: Hosting) -> tuple[PlayerRow, ...]:
     computers = hosting.computers
     owner_id = next((each.player_id for each in computers if each.is_connected), "")
+    next_host_name = hosting.next_host_name
     rows = []
     for computer in computers:
-        row = _computer_row(hosting, computer, hosting.player_id)
+        row = _computer_row(computer, hosting.player_id, next_host_name)
         if owner_id == hosting.player_id != row.id:
             row = replace(row, kick=partial(hosting.kick, row.id))
         rows.append(row)
     return tuple(rows)
 
 
-def _computer_row(game: Room[Any, Any, Any] | Hosting, computer: Computer, own_id: str) -> PlayerRow:
+def _computer_row(computer: Computer, own_id: str, next_host_name: str) -> PlayerRow:
     is_me = computer.player_id == own_id
     notes = ["You"] if is_me else []
     if not computer.is_connected:
         notes.append("Disconnected")
     elif computer.is_host:
         notes.append("Host")
-    elif computer.name == game.next_host_name:
+    elif computer.name == next_host_name:
         notes.append("Next host")
     return PlayerRow(
         id=computer.player_id,

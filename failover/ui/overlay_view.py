@@ -24,13 +24,38 @@ from failover.ui.theme import Theme
 Corner = Literal["topleft", "topright", "bottomleft", "bottomright"]
 
 REFRESH_S = 0.1
+PLAYERS_REFRESH_S = 0.3
+"""Listing four players takes about 1 ms, so doing that more often would use up a frame's budget of 0.3 ms."""
+REPLY_S = 0.05
+"""How soon the effect of a button is looked up."""
 CLICK_DELAY_S = 0.7
 NOTICE_S = 4.0
 READING_S_PER_CHARACTER = 0.05
-NOTICES_MAX = 3
+NOTICES_MAX = 12
 DIALOG_WIDTH = 460
 ROW_HEIGHT = 42
 ROWS_PER_PAGE = 6
+
+
+class _Notices:
+    """Shows notices in turn, so that a burst of them hides none. They pass faster while others are waiting."""
+
+    def __init__(self) -> None:
+        self.visible: tuple[str, ...] = ()
+        self._shown_at: dict[str, float] = {}
+        """When each notice became visible, oldest first. The time is infinite for one that is waiting."""
+
+    def update(self, new: list[str], now: float, capacity: int) -> None:
+        queued = self._shown_at | dict.fromkeys(new, math.inf)
+        speed = 3 if len(queued) > capacity else 1
+        self._shown_at = {
+            text: shown_at
+            for text, shown_at in list(queued.items())[-NOTICES_MAX:]
+            if speed * (now - shown_at) < NOTICE_S + READING_S_PER_CHARACTER * len(text)
+        }
+        self.visible = tuple(self._shown_at)[:capacity]
+        for text in self.visible:
+            self._shown_at[text] = min(self._shown_at[text], now)
 
 
 class OverlayView(Screen):
@@ -45,14 +70,12 @@ class OverlayView(Screen):
         self._model = model
         self._corner = corner
         self._key = key
-        self._state = model.state()
+        self._state = model.state(with_players=False)
         self._now = -math.inf
         self._refresh_at = -math.inf
-        self._size = (0, 0)
         self._laid_out: object = None
         """Everything on which `cards` depended when they were built."""
-        self._notices: dict[str, float] = {}
-        """The time at which each notice disappears."""
+        self._notices = _Notices()
         self._is_open = False
         """Whether the player has pressed the overlay's key, which shows the players and takes the keyboard."""
         self._clickable_at = -math.inf
@@ -70,18 +93,15 @@ class OverlayView(Screen):
     def update(self, size: Size, now: float) -> None:
         """Bring `cards` up to date. It remains the same object while nothing changes."""
         self._now = now
-        if now < self._refresh_at and size == self._size:
-            return
-        self._size = size
-        self._refresh_at = now + REFRESH_S
-        self._refresh_state()
+        if now >= self._refresh_at:
+            self._refresh_state()
+            self._refresh_at = now + (PLAYERS_REFRESH_S if self._state.players else REFRESH_S)
         choices_work = now >= self._clickable_at
         selection = (self._hovered, self._selected, self._kicking, self._page, self._is_open)
-        inputs = (self._state, tuple(self._notices), selection, choices_work, size)
+        inputs = (self._state, self._notices.visible, selection, choices_work, size)
         if inputs != self._laid_out:
             self._laid_out = inputs
-            if (cards := self._lay_out(size)) != self.cards:
-                self.cards = cards
+            self.cards = self._lay_out(size)
 
     def on_key(self, key: str, *, is_shifted: bool = False) -> bool:
         """Handle the press of a key, given its name in lowercase. Return whether the overlay takes it."""
@@ -114,15 +134,15 @@ class OverlayView(Screen):
             self._activate(button)
         else:
             return False
-        self._refresh_at = -math.inf
         return True
 
     def _activate(self, button: Button) -> None:
         super()._activate(button)
-        self._refresh_at = -math.inf
+        self._refresh_at = min(self._refresh_at, self._now + REPLY_S)
 
     def _toggle(self) -> None:
         self._is_open = not self._is_open
+        self._refresh_at = -math.inf
         self._kicking = ""
         self._selected = ""
         if self._is_open and self._state.lobby_actions and self._state.prompt is None:
@@ -130,7 +150,9 @@ class OverlayView(Screen):
 
     def _refresh_state(self) -> None:
         before = self._state
-        self._state = state = self._model.state()
+        state = self._model.state(with_players=self._is_open)
+        if state != before:  # `update` compares an unchanged object much faster
+            self._state = state
         has_match_started = bool(before.lobby_text and not state.lobby_text)
         has_new_question = _question(state.prompt) != _question(before.prompt)
         if (has_new_question and state.prompt is not None) or state.lobby_actions != before.lobby_actions:
@@ -139,11 +161,7 @@ class OverlayView(Screen):
             self._pressed = dict.fromkeys(self._pressed, "")
         if self._is_open and (has_new_question or has_match_started):
             self._toggle()
-        for text in self._model.take_notices():
-            self._notices.pop(text, None)
-            self._notices[text] = self._now + NOTICE_S + READING_S_PER_CHARACTER * len(text)
-        current = [each for each in self._notices.items() if each[1] > self._now]
-        self._notices = dict(current[-NOTICES_MAX:])
+        self._notices.update(self._model.take_notices(), self._now, capacity=1 if self.dialog else 3)
 
     def _copy(self, text: str, what: str) -> None:
         self._toolkit.copy(text)
@@ -174,21 +192,14 @@ class OverlayView(Screen):
         )
         notices = []
         y = margin
-        for text in self._notices:
+        for text in self._notices.visible:
             notice = self._notice(style, text, min(DIALOG_WIDTH + 60, width / style.scale - 2 * MARGIN))
             if self._corner.startswith("top") and notice.rect.width / 2 + badge.rect.width + margin > width / 2:
                 y = max(y, badge.rect.y + badge.rect.height + margin / 2)
             notices.append(notice.moved_to((width - notice.rect.width) / 2, y))
             y += notice.rect.height + margin / 2
         self.dialog = self._dialog(size)
-        if self.dialog is None:
-            return (badge, *notices)
-        # Moving the dialog would move its buttons under the pointer, so the oldest notices make way instead.
-        places = [each.rect.y for each in notices]
-        while len(notices) > 1 and notices[-1].rect.y + notices[-1].rect.height > self.dialog.rect.y:
-            offset = notices[1].rect.y - places[0]
-            notices = [each.moved_to(each.rect.x, each.rect.y - offset) for each in notices[1:]]
-        return (badge, self.dialog, *notices)
+        return (badge, self.dialog, *notices) if self.dialog else (badge, *notices)
 
     def _dialog(self, size: Size) -> Card | None:
         state = self._state
@@ -238,8 +249,10 @@ class OverlayView(Screen):
         card = CardBuilder(style, DIALOG_WIDTH)
         if self._state.is_closed:
             heading = "You are no longer in the game"
+        elif prompt.find("keep") or prompt.find("rejoin"):
+            heading = "Choose how to continue"
         else:
-            heading = "Choose how to continue" if prompt.choices else "Please wait"
+            heading = "Please wait"
         card.append_heading(heading, theme.warning)
         card.append_paragraph(prompt.text, theme.text)
         self._append_choices(card, prompt)
@@ -331,7 +344,7 @@ class OverlayView(Screen):
             Rect(card.left + 12, middle - 4, 8, 8), theme.good if row.is_connected else theme.hint, radius=4
         )
         right = card.right - 10
-        if self._is_open and any(each.kick for each in self._state.players):
+        if self._is_open and self._state.can_kick:
             if row.kick is not None:
                 kick = Button(f"kick {row.id}", "Kick", partial(self._ask_to_kick, row.id))
                 card.add_button(Rect(right - 48, middle - 13, 48, 26), kick, SMALL_SIZE)

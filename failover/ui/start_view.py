@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from failover.rooms import SavedRoom
-from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style
+from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
 from failover.ui.start_model import Place, StartModel
 from failover.ui.theme import Theme
@@ -172,7 +172,12 @@ class StartView(Screen):
         while style.width_of(text[start:caret]) > width - 36:
             start += 1
         visible = style.shorten(text[start : start + 100], width - 20)
-        card.add_text(visible or placeholder, rect.x + 10, middle, theme.text if text else theme.control)
+        card.add_text(
+            visible or placeholder,
+            rect.x + 10,
+            middle,
+            theme.text if text else mix(theme.hint, theme.background, 0.5),
+        )
         if name == self._selected and self._is_all_marked:
             card.add_box(Rect(rect.x + 9, middle - 10, style.width_of(visible) + 2, 20), theme.accent, layer=4)
         elif name == self._selected:

@@ -140,7 +140,7 @@ class Overlay:
 
     def _print_changes(self, events: Sequence[object] = ()) -> None:
         with self._lock:
-            state = self._state = self._model.state()
+            state = self._state = self._model.state(with_players=False)
             if not state.is_closed:
                 self._print_if_new("code", _describe_code(state))
             if state.host_name and not self._has_named_host:

@@ -71,7 +71,7 @@ def test_players_join_lose_the_host_split_kick_and_resume(
         host = players["Cyn"].host_name
         players.pop(host).crash()
         for player in players.values():
-            player.shows(rf"{host} crashed\. ({'|'.join(players)}) is now the host\.")
+            player.has_shown(rf"{host} crashed\. ({'|'.join(players)}) is now the host\.")
         start(host).resume(host)
         players[host].wait(lambda: players[host].host_name, "a host")
         players[host].add()
@@ -84,7 +84,7 @@ def test_players_join_lose_the_host_split_kick_and_resume(
         cyn.shows("You lose any moves that only the missing players have")
         cyn.play_on_blindly()
         cyn.choose("alone", "Continue alone")
-        cyn.shows("The game has resumed")
+        cyn.has_shown("The game has resumed")
         cyn.add()
         all_report("count", 3, cyn)
         ada.add()
@@ -95,15 +95,15 @@ def test_players_join_lose_the_host_split_kick_and_resume(
         ada.choose("keep", "Keep this game")
         cyn.shows("You give up all moves made in this copy")
         cyn.choose_last_by_keyboard("rejoin", "Join the other game")
-        cyn.shows("1 move was discarded")
+        cyn.has_shown("1 move was discarded")
         all_report("count", 4, cyn)
 
-        ada.shows("The game is no longer split")
+        ada.has_shown("The game is no longer split")
         ada.kick_last("Cyn")
         cyn.shows("removed")
         cyn.acknowledge_kick()
 
-        ben.shows("Cyn left")
+        ben.has_shown("Cyn left")
         ben.quit()
         ada.quit()
         start("Ben").resume("Ben")

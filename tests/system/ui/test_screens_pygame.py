@@ -44,7 +44,7 @@ def test_a_themed_game_that_hides_the_pointer_and_ignores_key_releases(display, 
         ada.keys("F2")
         ada.process.next_line("pointer True")
         ada.click("Copy code")
-        ada.shows("The code is on the clipboard")
+        ada.has_shown("The code is on the clipboard")
         ada.keys("F2")
         ada.process.next_line("pointer False")
 

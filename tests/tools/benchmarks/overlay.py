@@ -1,7 +1,8 @@
 """Measures what an unchanged overlay adds to a frame in pygame: its `filter`, its listener and its `draw`.
 
 The room is real, and has four players in this process. The window is SDL's dummy one, because the overlay only
-writes to its surface. Frames come at 60 Hz, so the result includes the model's periodic refresh.
+writes to its surface. Frames come at 60 Hz, so the result includes the model's periodic refresh. The floor is the
+time for copying opaque images of the panels' sizes.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ from tests.tools.benchmarks.report import Row, at_most
 from tests.unit.rooms.support.games import Diary
 
 SIZES = ((640, 480), (1920, 1080))
-FRAMES_PER_SAMPLE = 12
-"""A sample is the mean of this many frames, which includes two refreshes."""
+FRAMES_PER_SAMPLE = 18
+"""A sample is the mean of this many frames, which includes at least one refresh."""
 
 
 def overlay(bench: Bench) -> list[Row]:
@@ -57,6 +58,16 @@ def _measure(what: str, room: Room, size: tuple[int, int], seconds: float) -> Ro
             spent += time.perf_counter() - began
             time.sleep(1 / 60)
         samples.append(1000 * spent / FRAMES_PER_SAMPLE)
+    panels = [image.convert() for image, _ in shown._toolkit._blits]
+    floors = []
+    for _ in range(FRAMES_PER_SAMPLE):
+        window.fill("white")
+        began = time.perf_counter()
+        window.blits([(each, (0, 0)) for each in panels])
+        floors.append(1000 * (time.perf_counter() - began))
+        time.sleep(1 / 60)
     pygame.display.quit()
     name = f"overlay per frame, {what}, {size[0]}×{size[1]}"
-    return Row(name=name, value=statistics.median(samples), unit="ms", goal=at_most(0.3))
+    return Row(
+        name=name, value=statistics.median(samples), unit="ms", goal=at_most(0.3), floor=statistics.median(floors)
+    )

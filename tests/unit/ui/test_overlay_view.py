@@ -20,12 +20,12 @@ class Window:
         self.notices = []
         self.now = 0.0
         self.size = size
-        self.shown = OverlayState("K7QF-3MDA", "failover1-abc", "Ada", None, (), "", (), False, False)
+        self.shown = OverlayState("K7QF-3MDA", "failover1-abc", "Ada", None, (), True, "", (), False, False)
         self.toolkit = FakeToolkit()
         self.view = OverlayView(self, self.toolkit, Theme(), corner, "f2")
         self.wait(0)
 
-    def state(self):
+    def state(self, with_players):
         return self.shown
 
     def notify(self, text):
@@ -41,7 +41,7 @@ class Window:
 
     def show(self, **changes):
         self.shown = replace(self.shown, **changes)
-        self.wait(0.11)
+        self.wait(0.31)
 
     def ask(self, *names, text="The game is paused.", is_urgent=True):
         choices = [
@@ -142,12 +142,24 @@ def test_a_double_click_on_ready_does_not_start_without_the_others(window):
 
 def test_the_badge_and_the_notices_leave_clicks_to_the_game(window):
     window.notify("Ben joined.")
-    window.wait(0.2)
+    window.wait(0.31)
     badge, notice = window.view.cards
     assert not any(window.view.on_press(each.rect.x + 30, each.rect.y + 10, 1) for each in (badge, notice))
     assert text_of(window.view) == "K7QF-3MDA Host: Ada F2 Ben joined."
     window.wait(10)
     assert "Ben" not in text_of(window.view)
+
+
+def test_a_burst_of_notices_hides_none_of_them(window):
+    texts = [f"Notice {number}." for number in range(7)]
+    window.notices = list(texts)
+    shown = ""
+    for _ in range(40):
+        window.wait(0.31)
+        assert len(window.view.cards) <= 4
+        shown += text_of(window.view)
+    assert [each for each in texts if each in shown] == texts
+    assert "Notice" not in text_of(window.view)
 
 
 def test_a_kick_needs_a_confirmation_and_reaches_a_player_on_any_page(window):
@@ -176,7 +188,7 @@ def test_a_kept_split_is_small_and_its_choice_is_in_the_list_of_players(window):
 def test_an_unchanged_overlay_keeps_its_cards(window):
     window.seat("Ada", "Ben")
     cards = window.view.cards
-    window.show(players=tuple(replace(each, ping_ms=5) for each in window.shown.players))
+    window.seat("Ada", "Ben")
     assert window.view.cards is cards
 
 

@@ -135,6 +135,8 @@ class TerminalPlayer(Window):
     def shows(self, pattern: str) -> re.Match[str]:
         return self.wait(lambda: re.search(pattern, self.text), repr(pattern))
 
+    has_shown = shows
+
     def answer(self, question: str, line: str) -> None:
         self.shows(question)
         self.type(f"{line}\n")

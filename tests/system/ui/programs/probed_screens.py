@@ -1,6 +1,7 @@
 """Runs a program, and describes what `failover.ui` shows in its window: `probed_screens.py FILE SCRIPT ...`.
 
 FILE is replaced by JSON with the X window ID, and with each line of text, its position and whether a click works.
+It also has the text of every card so far, because a notice may be gone before a test on a busy computer reads it.
 """
 
 import json
@@ -32,13 +33,15 @@ def window_id(view):
 def probe(view_class, path):
     update = view_class.update
     written = None
+    history = {}
 
     def describe_and_update(view, size, now):
         nonlocal written
         # Describe the previous frame, which is on the screen. pyglet can lose keys before its first one.
         if view.cards and view.cards != written:
             written = view.cards
-            frame = {"window": str(window_id(view)), "lines": list(describe(view.cards))}
+            history.update(dict.fromkeys(" ".join(line[0] for line in describe([card])) for card in view.cards))
+            frame = {"window": str(window_id(view)), "lines": list(describe(view.cards)), "history": list(history)}
             path.with_suffix(".tmp").write_text(json.dumps(frame), encoding="utf-8")
             path.with_suffix(".tmp").replace(path)
         update(view, size, now)

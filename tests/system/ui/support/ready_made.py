@@ -79,6 +79,10 @@ class ScreensWindow(Window):
         """Wait for `pattern` anywhere in `text`."""
         return self.wait(lambda: re.search(pattern, self.text), repr(pattern))
 
+    def has_shown(self, pattern: str) -> None:
+        """Wait until the current screen has shown `pattern` at some time. Use this for notices."""
+        self.wait(lambda: re.search(pattern, "\n".join(self.facts.get("history", []))), repr(pattern))
+
     def hides(self, pattern: str) -> None:
         """Wait until `pattern` is not in `text`."""
         self.wait(lambda: not re.search(pattern, self.text), f"no {pattern!r}")
