@@ -34,7 +34,6 @@ from failover.rooms import (
 NOTICES_MAX = 64
 _SHOWN_AS_THEY_ARE = (
     MoveRejected
-    | MovesDiscarded
     | OutOfSync
     | PlayerChanged
     | ReachChanged
@@ -196,6 +195,9 @@ class OverlayModel:
                 return "" if event.change == "disconnected" else str(event)
             case MoveRejected(move="save" | "server") if isinstance(self._game, Hosting):
                 return ""  # the prompt has this warning
+            case MovesDiscarded():  # its own sentence names a file, which only a programmer can use
+                moves = {0: "Some moves were", 1: "1 move was"}.get(event.count, f"{event.count} moves were")
+                return f"You joined the game that continued without you. {moves} discarded."
             case EventsMissed(is_link_slow=True) | PhaseChanged(phase="playing"):
                 return str(event)
         return str(event) if isinstance(event, _SHOWN_AS_THEY_ARE) else ""

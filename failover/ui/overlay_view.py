@@ -143,6 +143,7 @@ class OverlayView(Screen):
     def _toggle(self) -> None:
         self._is_open = not self._is_open
         self._refresh_at = -math.inf
+        self._clickable_at = self._now + CLICK_DELAY_S
         self._kicking = ""
         self._selected = ""
         if self._is_open and self._state.lobby_actions and self._state.prompt is None:

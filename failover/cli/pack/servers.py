@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 DEPTH_MAX = 3
-_OPENING_FUNCTIONS = ("share_hosting", "open_hosting")
+_OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher")
 _SKIPPED_FOLDERS = ("build", "dist", "node_modules", "site-packages")
 
 

@@ -86,6 +86,7 @@ def test_the_games_keys_never_make_a_choice(window):
     assert window.press(*keys) == keys
     assert window.press("f2", "return", "space", "down", "return") == ["return", "space", "down", "return"]
     assert window.done == []
+    window.wait(1)
     assert window.press("tab", "tab", "return") == []
     assert window.done == ["alone"]
 
@@ -106,6 +107,7 @@ def test_a_key_that_was_already_down_keeps_repeating_in_the_game(window):
     window.wait(5)
     assert not window.view.on_key("return")
     window.press("f2", "tab")
+    window.wait(1)
     assert not window.view.on_key("return")
     assert not window.view.on_key_release("return")
     assert window.done == []
@@ -180,6 +182,8 @@ def test_a_kept_split_is_small_and_its_choice_is_in_the_list_of_players(window):
     assert "The game has split." in text_of(window.view)
     window.wait(1)
     window.press("f2")
+    click(window.view, "rejoin")  # too soon
+    window.wait(1)
     click(window.view, "ticket")
     click(window.view, "rejoin")
     assert (window.toolkit.clipboard, window.done) == ("failover1-abc", ["rejoin"])

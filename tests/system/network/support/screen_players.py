@@ -65,9 +65,9 @@ class WindowPlayer(ScreensWindow):
         self.click(label)
 
     def choose_last_by_keyboard(self, name: str, label: str) -> None:
-        self.wait(lambda: any(each.text == label and each.is_clickable for each in self.lines), label)
         self.keys("F2")
         self.shows("Tab selects")
+        self.wait(lambda: any(each.text == label and each.is_clickable for each in self.lines), label)
         self.keys("shift+Tab", "Return")
 
     def kick_last(self, name: str) -> None:
