@@ -9,6 +9,7 @@ from failover.cli.pack.program import PackError, game_recipe
     "source",
     [
         'share_hosting("id", server="net/main.py")',
+        'start_screen("id", server="net/main.py")',
         'SERVER = "net/main.py"\nfailover.hosting.open_hosting("id", server=SERVER)',
         'share_hosting("id", server=Path(__file__).parent / "net" / "main.py")',
         '\ufeffshare_hosting("id", server=r"net\\main.py")',
