@@ -1,27 +1,14 @@
 """A terminal quiz built on asyncio. Type an answer and press Enter; the first correct answer scores a point.
 
-python quiz.py Ada          creates a room and prints its code
-python quiz.py Ben CODE     joins, even in the middle of the quiz
+Each player runs `python quiz.py`, and can join even in the middle of the quiz.
 """
 
 import asyncio
-import sys
-import threading
+from contextlib import suppress
 from dataclasses import dataclass, field
 
-from failover.rooms import (
-    FailoverError,
-    Game,
-    GameContext,
-    InvalidMove,
-    Paused,
-    Room,
-    Split,
-    StateChanged,
-    move,
-    open_room,
-    timer,
-)
+from failover.rooms import Game, GameContext, InvalidMove, Room, StateChanged, move, timer
+from failover.ui.terminal import Overlay, start_screen
 
 SECONDS_PER_QUESTION = 30
 QUESTIONS = [
@@ -68,39 +55,26 @@ class Quiz(Game[Board]):
             ctx.start_timer(self.next_question, SECONDS_PER_QUESTION)
 
 
-def read_answers(room: Room[Board]) -> None:
-    for line in sys.stdin:
-        text = line.strip().lower()
-        if (prompt := room.prompt) and (choice := prompt.find(text)):
-            choice.choose()
-        elif room.view:
-            room.send(Quiz.answer, room.view.question, text)
+async def send_answers(room: Room[Board], overlay: Overlay) -> None:
+    while (line := await overlay.read_line()) is not None:
+        if room.view:
+            room.send(Quiz.answer, room.view.question, line)
 
 
-async def main(name: str, code: str | None = None) -> None:
-    async with open_room(Quiz, code, name=name) as room:
-        print("Room code:", room.code)
-        if room.phase == "lobby":
-            await room.ready()
-        threading.Thread(target=read_answers, args=[room], daemon=True).start()
-        async for event in room.events():
-            if room.phase == "over":
-                print("Final score:", room.result)
-                break
-            if isinstance(event, Paused | Split):
-                print(room.prompt or event)
-            elif not isinstance(event, StateChanged):
-                print(event)
-            elif room.view:
-                seconds = room.time_left(Quiz.next_question) or 0
-                status = f"({seconds:.0f} s left) Host: {room.host_name or 'none'}"
-                print(room.view.points, QUESTIONS[room.view.question][0], status)
+async def play(room: Room[Board]) -> None:
+    sender = asyncio.create_task(send_answers(room, Overlay(room, lobby=False)))
+    if room.phase == "lobby":
+        await room.ready()
+    async for event in room.events():
+        if room.phase == "over":
+            print("Final score:", room.result)
+            break
+        if isinstance(event, StateChanged) and room.view:
+            seconds = room.time_left(Quiz.next_question) or 0
+            print(room.view.points, QUESTIONS[room.view.question][0], f"({seconds:.0f} s left)")
+    sender.cancel()
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3):
-        sys.exit("Usage: python quiz.py NAME [CODE]")
-    try:
-        asyncio.run(main(*sys.argv[1:]))
-    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
-        sys.exit(str(error) or "Stopped.")
+    with suppress(KeyboardInterrupt), start_screen(Quiz) as room:
+        asyncio.run(play(room))

@@ -1,21 +1,9 @@
-"""Tic-tac-toe in the terminal. Run `python tic_tac_toe.py Ada`, and then `python tic_tac_toe.py Ben CODE`."""
+"""Tic-tac-toe in the terminal. Each player runs `python tic_tac_toe.py`, and any further ones watch."""
 
-import sys
-import threading
+from contextlib import suppress
 
-from failover.rooms import (
-    FailoverError,
-    Game,
-    GameContext,
-    InvalidMove,
-    Paused,
-    Room,
-    Split,
-    StateChanged,
-    create_room,
-    join_room,
-    move,
-)
+from failover.rooms import Game, GameContext, InvalidMove, Room, StateChanged, move
+from failover.ui.terminal import Overlay, start_screen
 
 LINES = [(0, 1, 2), (3, 4, 5), (6, 7, 8), (0, 3, 6), (1, 4, 7), (2, 5, 8), (0, 4, 8), (2, 4, 6)]
 
@@ -41,36 +29,20 @@ class TicTacToe(Game[list[str]]):
             ctx.end("It is a draw.")
 
 
-def read_moves(room: Room[list[str]]) -> None:
-    for line in sys.stdin:
-        text = line.strip().lower()
-        if (prompt := room.prompt) and (choice := prompt.find(text)):
-            choice.choose()
-        else:
-            room.send(TicTacToe.mark, text)
-
-
-def main(name: str, code: str = "") -> None:
-    with join_room(TicTacToe, code, name=name) if code else create_room(TicTacToe, name=name) as room:
-        print("Room code:", room.code)
+def play(room: Room[list[str]]) -> None:
+    overlay = Overlay(room, lobby=False)
+    if room.phase == "lobby" and not room.player.is_spectator:
         room.ready()
-        threading.Thread(target=read_moves, args=[room], daemon=True).start()
-        while room.phase != "over" and not room.is_closed:
-            for event in room.poll(timeout=1):
-                if isinstance(event, Paused | Split):
-                    print(room.prompt or event)
-                elif not isinstance(event, StateChanged):
-                    print(event)
-                elif room.view:
-                    print("Host:", room.host_name or "none")
-                    print("{} {} {}\n{} {} {}\n{} {} {}\n".format(*room.view))
+    while room.phase != "over" and not room.is_closed:
+        for line in overlay.lines():
+            room.send(TicTacToe.mark, line)
+        for event in room.poll(timeout=0.1):
+            if isinstance(event, StateChanged) and room.view:
+                print("{} {} {}\n{} {} {}\n{} {} {}\n".format(*room.view))
+    if room.result:
         print(room.result)
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (2, 3):
-        sys.exit("Usage: python tic_tac_toe.py NAME [CODE]")
-    try:
-        main(*sys.argv[1:])
-    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
-        sys.exit(str(error) or "Stopped.")
+    with suppress(KeyboardInterrupt), start_screen(TicTacToe) as room:
+        play(room)

@@ -23,11 +23,12 @@ def write_script_game(folder: Path) -> None:
         (folder / name).write_text(source, encoding="utf-8")
 
 
-def guess_with(*attributes: str, before_closing: str = "") -> str:
-    """Return the guessing game with more class attributes, and with code to run after its input has ended."""
+def guess_with(*attributes: str, on_word: str = "") -> str:
+    """Return the guessing game with more class attributes, and with code to run for a line that is no number."""
     program = GUESS
     for line in attributes:
         program = program.replace("    min_players", f"    {line}\n    min_players")
-    closing = "    room.close()\n"
-    assert program.count(closing) == 1
-    return program.replace(closing, f"{textwrap.indent(before_closing, '    ')}\n{closing}")
+    indent = " " * 16
+    hint = f'{indent}print("Type a number.")\n'
+    assert program.count(hint) == 1
+    return program.replace(hint, f"{textwrap.indent(on_word, indent)}\n{hint}")

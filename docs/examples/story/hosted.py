@@ -1,17 +1,14 @@
 """The game of plain.py with host migration. Each line is added exactly once, even if the host fails meanwhile.
 
-python hosted.py Ada 5555         creates a game
-python hosted.py Ben 5555 CODE    joins it, or returns to it
+Each player runs `python hosted.py [PORT]`, with the same port. The default is 5555.
 """
 
 import asyncio
 import json
 import math
 import sys
-import threading
 import time
 import uuid
-from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
@@ -21,8 +18,9 @@ from websockets.asyncio.server import Server as Listener
 from websockets.asyncio.server import ServerConnection, broadcast, serve
 from websockets.exceptions import WebSocketException
 
-from failover import BecomeHost, Epoch, FailoverError, HostChanged, NotHost, OutcomeUnknown, StopHost
-from failover.hosting import Hosting, open_hosting
+from failover import BecomeHost, Epoch, HostChanged, NotHost, OutcomeUnknown, StopHost
+from failover.hosting import Hosting
+from failover.ui.terminal import Overlay, start_screen
 
 GAME_ID = "org.example.story"
 UNREACHABLE_S = 5
@@ -116,6 +114,10 @@ class Client:
         self.pending: str | None = None  # the move that has no answer yet
         self.connection: ClientConnection | None = None
 
+    async def send_lines(self, overlay: Overlay) -> None:
+        while (line := await overlay.read_line()) is not None:
+            self.on_line(line)
+
     def on_line(self, line: str) -> None:
         if self.pending:
             print("Wait for the answer to your last line.")
@@ -157,54 +159,34 @@ class Client:
             print("Story:", *message["story"])
 
 
-def read_keyboard(on_line: Callable[[str], None]) -> None:
-    loop = asyncio.get_running_loop()
+async def play(hosting: Hosting, port: int) -> None:
+    client = Client(hosting.player_id)
+    sender = asyncio.create_task(client.send_lines(Overlay(hosting)))
+    server = client_task = None
+    try:
+        async for event in hosting.events():
+            if isinstance(event, BecomeHost):
+                server = Server(hosting, event.epoch)
+                await server.listen(port)
+            elif isinstance(event, StopHost):
+                if server:
+                    server.close()
+            elif isinstance(event, HostChanged):
+                if client_task:
+                    client_task.cancel()
+                client_task = asyncio.create_task(client.keep_connected(f"ws://{hosting.host_address}:{port}"))
+    finally:
+        sender.cancel()
+        if server:
+            server.close()
 
-    def read() -> None:
-        for line in sys.stdin:
-            loop.call_soon_threadsafe(on_line, line.strip())
 
-    threading.Thread(target=read, daemon=True).start()
-
-
-def dispatch(line: str, hosting: Hosting, client: Client) -> None:
-    prompt = hosting.prompt
-    if prompt and (choice := prompt.find(line)):
-        choice.choose()
-    else:
-        client.on_line(line)
-
-
-async def main(name: str, port: str, code: str | None = None) -> None:
-    async with open_hosting(GAME_ID, name=name, code=code, state_types=[World], continue_after_s=5) as hosting:
-        print("Code:", hosting.code)
-        client = Client(hosting.player_id)
-        read_keyboard(lambda line: dispatch(line, hosting, client))
-        server = client_task = None
-        try:
-            async for event in hosting.events():
-                if isinstance(event, BecomeHost):
-                    server = Server(hosting, event.epoch)
-                    await server.listen(int(port))
-                elif isinstance(event, StopHost):
-                    if server:
-                        server.close()
-                elif isinstance(event, HostChanged):
-                    print("The host is", event.name)
-                    if client_task:
-                        client_task.cancel()
-                    client_task = asyncio.create_task(client.keep_connected(f"ws://{hosting.host_address}:{port}"))
-                else:
-                    print(hosting.prompt or event)
-        finally:
-            if server:
-                server.close()
+def main(port: str = "5555") -> None:
+    with suppress(KeyboardInterrupt), start_screen(GAME_ID, state_types=[World], continue_after_s=5) as hosting:
+        asyncio.run(play(hosting, int(port)))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) not in (3, 4) or not sys.argv[2].isdecimal():
-        sys.exit("Usage: python hosted.py NAME PORT [CODE]")
-    try:
-        asyncio.run(main(*sys.argv[1:]))
-    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
-        sys.exit(str(error) or "Stopped.")
+    if len(sys.argv) > 2 or not all(each.isdecimal() for each in sys.argv[1:]):
+        sys.exit("Usage: python hosted.py [PORT]")
+    main(*sys.argv[1:])

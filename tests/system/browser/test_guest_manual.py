@@ -41,8 +41,9 @@ def run(tmp_path):
 
         def run(source):
             (tmp_path / "main.py").write_text(source)
-            command = [sys.executable, "-u", "-W", "error", "main.py", "Ada"]
+            command = [sys.executable, "-u", "-W", "error", "main.py"]
             program = stack.enter_context(Program(*command, cwd=tmp_path))
+            program.type("Ada", "")
             return program, program.next_line(r"http://\S+")[0]
 
         yield run
@@ -81,7 +82,7 @@ def test_the_tutorial_game_needs_only_guests_and_actions(run, phone, tmp_path):
     ada, url = run(PLAY)
     phone.join(url, "Ben")
     phone.tap("Ready")
-    ada.type("ready")
+    ada.type("/ready")
     for card in range(1, 6):
         phone.until_shown(f"Bid {card}")
         assert phone.layout_flaws() == []

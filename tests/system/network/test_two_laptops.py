@@ -61,7 +61,7 @@ def test_both_sides_of_a_cut_path_keep_their_moves_until_one_gives_up(lan, game)
     game.running[0].expect("has split: Ben")
     game.running[1].expect("has split: Ada")
     assert [game.win(0)[2:], game.win(1)[2:]] == [["Ada"] * 2, ["Ben"] * 2]
-    game.ask(1, "Rejoin", "moves were discarded")
+    game.ask(1, "/Rejoin", "moves were discarded")
     game.wait_for_pair()
     assert game.win(1)[2:] == ["Ada", "Ada", "Ben"]
 
@@ -73,9 +73,9 @@ def test_a_player_who_restarts_during_a_pause_sees_the_code_and_can_continue(lan
     lan.cut(0)
     game.running[1].kill()
     game.start(1)
-    game.running[1].expect(f"(?s)Room code: {game.code}.*waiting for Ada to reconnect")
+    game.running[1].expect(f"(?s)Code: {game.code}.*waiting for Ada to reconnect")
     game.running[1].type("0")
-    game.ask(1, "alone", "Higher")
+    game.ask(1, "/alone", "Higher")
     game.play(1)
 
 

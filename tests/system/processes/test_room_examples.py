@@ -55,13 +55,13 @@ def find_secret(game: Terminals, number: int) -> str:
 
 def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
     game, names = terminals(readme.GUESS), ["Ada", "Ben", "Cyn"]
-    code = game.gather(*names)
+    code = game.enter_all(*names)
 
     assert find_secret(game, 0).endswith(": Ada")
     host = observer.wait_for_host()
     survivor, _ = game.kill(host.pid)
     assert find_secret(game, survivor).endswith(f": Ada, {names[survivor]}")
-    game.start(host.name, code)
+    game.enter(host.name, code)
     assert find_secret(game, 3).endswith(f": Ada, {names[survivor]}, {host.name}")
     assert game.running[3].finish() == 0
 
@@ -69,27 +69,27 @@ def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, obs
 def test_a_game_without_guests_opens_no_tcp_port_and_imports_no_http_code(terminals):
     prefixes = ("failover.http", "failover.rooms.guests", "segno")
     report = f"print('Imported: ' + str([name for name in list(sys.modules) if name.startswith({prefixes})]))"
-    game = terminals(readme.guess_with(before_closing=report))
-    game.gather("Ada")
+    game = terminals(readme.guess_with(on_word=f"import sys; {report}"))
+    game.enter("Ada")
     game.type(0, "0")
     game.expect(0, "Higher")
     process = psutil.Process(game.running[0].pid)
     assert process.net_connections("udp") and not process.net_connections("tcp")
-    game.running[0].stdin.close()
+    game.type(0, "report")
     assert game.expect(0, r"Imported: (\[.*?\])")[1] == "[]"
 
 
 @pytest.mark.long
 def test_tic_tac_toe_continues_when_the_host_is_killed(terminals, observer):
     game, names = terminals(EXAMPLES / "tic_tac_toe.py"), ["Ada", "Ben", "Cyn"]
-    code = game.gather(*names)
+    code = game.enter_all(*names)
     game.expect(0, "1 2 3")
     game.type(1, "5")
     game.expect(1, "It is not your turn")
     game.type(0, "1")
     game.expect(1, "X 2 3")
     killed = game.kill_host(observer)
-    game.start(names[killed], code)
+    game.enter(names[killed], code)
     game.expect(3, "X 2 3")
     ada, ben, cyn = (3 if number == killed else number for number in range(3))
     for player, cell, row in ((ben, 4, "O 5 6"), (ada, 2, "X X 3"), (ben, 5, "O O 6")):
@@ -106,19 +106,19 @@ def test_the_quiz_keeps_its_points_and_its_timer_when_the_host_is_killed(termina
     """A question lasts an hour here, so the remaining time can only rise if the timer restarts."""
     source = (EXAMPLES / "quiz.py").read_text(encoding="utf-8")
     game = terminals(source.replace("SECONDS_PER_QUESTION = 30", "SECONDS_PER_QUESTION = 3600"))
-    code = game.gather("Ada", "Ben")
+    code = game.enter_all("Ada", "Ben")
     game.expect(1, r"7 \* 8")
     game.type(1, "56")
     game.expect(0, r"\{'Ben': 1\} Which planet")
     for number in itertools.count(2):  # each newcomer shows how much time is left
-        game.start("Cyn", code)
+        game.enter("Cyn", code)
         if int(game.expect(number, r"planet.*\((\d+) s left")[1]) <= 3596:
             break
         game.kill(game.running[number].pid)
     killed = game.kill_host(observer)
     survivor = 0 if killed == 1 else 1
     game.expect(survivor, "is now the host")
-    game.start("Dev", code)
+    game.enter("Dev", code)
     assert int(game.expect(number + 1, r"\{'Ben': 1\} Which planet.*\((\d+) s left")[1]) <= 3598
     game.type(number + 1, " JUPITER ")
     game.expect(survivor, r"\{'Ben': 1, 'Dev': 1\} How many bits")
@@ -147,9 +147,9 @@ def test_the_tutorial_game_is_played_to_the_end_after_its_host_is_killed(tutoria
     rules = tutorial / "bids.py"  # no round may time out on a busy computer
     rules.write_text(rules.read_text(encoding="utf-8").replace(", 30)", ", 3600)"), encoding="utf-8")
     game = terminals(tutorial / "play.py")
-    game.gather("Ada", "Ben", "Cyn")
+    game.enter_all("Ada", "Ben", "Cyn")
     for number in range(3):
-        game.type(number, "ready")
+        game.type(number, "/ready")
     game.expect(2, "The match has started")
     survivors = sorted({0, 1, 2} - {game.kill_host(observer)})
     for card in range(1, 6):

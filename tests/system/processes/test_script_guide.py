@@ -18,7 +18,7 @@ def gold_of(program, name):
 
 def test_no_gold_is_lost_or_repeated_when_the_host_is_killed(tmp_path):
     readme.write_script_game(tmp_path)
-    with Program(sys.executable, "-m", "failover", "try", "client.py", "NAME", cwd=tmp_path) as game:
+    with Program(sys.executable, "-m", "failover", "try", "client.py", cwd=tmp_path) as game:
         wait_for(lambda: all(len(gold_of(game, name)) > 2 for name in ("Ada", "Ben", "Cyn")), lambda: game.output)
         since = len(game.output)
         game.type("k")

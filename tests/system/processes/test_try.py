@@ -190,7 +190,7 @@ def test_single_keys_work_in_a_terminal_with_an_asyncio_game(start):
     try:
         before = termios.tcgetattr(terminal)
         source = (ROOT / "docs/examples/quiz.py").read_text(encoding="utf-8").replace("= 30", "= 3600")
-        game = start(source, "-m", "game", "NAME", stdin=terminal)
+        game = start(source, "-m", "game", stdin=terminal)
         game.expect(*(rf"{name} \| .*7 \* 8" for name in ("Ada", "Ben", "Cyn")))
         os.write(keyboard, b"\x1b[3~257\x7f6\r")  # Delete is ignored, and Backspace works
         game.expect(r"Cyn \| \{'Ben': 1\}")

@@ -74,7 +74,9 @@ def _play_as_a_guest(python: Path, folder: Path) -> None:
     (folder / "guess.py").write_text(readme.guess_with("guests = True"))
     environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    with subprocess.Popen((python, "-u", "guess.py", "Ada"), cwd=folder, env=environment, **pipes) as game:
+    with subprocess.Popen((python, "-u", "guess.py"), cwd=folder, env=environment, **pipes) as game:
+        game.stdin.write(b"Ada\n\n")
+        game.stdin.flush()
         url = next(found[0].decode() for line in game.stdout if (found := re.search(rb"http://\S+", line)))
 
         def post(request: str, **fields: object) -> Any:

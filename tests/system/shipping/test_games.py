@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -16,6 +18,7 @@ from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.processes.support.sidecars import FAILOVER
 from tests.system.shipping.games import Game, environment_without_python, games, run
+from tests.system.support.program import Program
 from tests.system.ui.support.screen import Display
 
 pytestmark = pytest.mark.long
@@ -86,7 +89,7 @@ def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
 
 
 def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
-    source = readme.guess_with("guests = True", "guest_page = 'page'", before_closing=FETCH_GUEST_FILES)
+    source = readme.guess_with("guests = True", "guest_page = 'page'", on_word=FETCH_GUEST_FILES)
     (tmp_path / "guess.py").write_text(GREETING + source, encoding="utf-8")
     (tmp_path / "page").mkdir()
     (tmp_path / "page" / "index.html").write_text("My page")
@@ -95,11 +98,11 @@ def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(
     program = pack_and_unpack(tmp_path, "guess.py", "--data", "art", "--data", "page") / "guess"
     environment = environment_without_python(tmp_path)
     pipe = subprocess.PIPE
-    with subprocess.Popen((program, "Ada"), env=environment, stdin=pipe, stdout=pipe, text=True) as game:
+    with subprocess.Popen(program, env=environment, stdin=pipe, stdout=pipe, text=True) as game:
         assert game.stdout.readline() == "Guess!\n"
-        print(0, file=game.stdin, flush=True)
+        print("Ada", "", 0, sep="\n", file=game.stdin, flush=True)
         assert "Higher.\n" in game.stdout
-        assert "My page" in game.communicate()[0]
+        assert "My page" in game.communicate("fetch\n")[0]
     assert game.returncode == 0
     assert (program.parent / "_internal/failover/rooms/guests/web/index.html").is_file()
 
@@ -150,16 +153,24 @@ def test_a_packed_game_runs_its_server_script_and_replaces_an_unpacked_host(tmp_
     client = tmp_path / "client.py"
     client.write_text(f"import sys; sys.stdout.reconfigure(line_buffering=True)\n{client.read_text()}")
     program = pack_and_unpack(tmp_path, "client.py") / "client"
-    with games() as started:
-        started.append(Game((sys.executable, "client.py"), tmp_path, "Ada", PYTHONPATH=str(ROOT)))
-        code = started[0].wait_for(r"Code: (\S+)")[1]
-        started += [Game((program,), tmp_path / "friend", name, code) for name in ("Ben", "Cyn")]
-        for game in started[1:]:
-            game.wait_for("Gold: 8")
+    environment = environment_without_python(tmp_path) | {"PYTHONPATH": str(ROOT)}
+    with ExitStack() as stack:
+        ada = stack.enter_context(Program(sys.executable, "client.py", cwd=tmp_path, env=environment))
+        ada.type("Ada", "")
+        code = ada.next_line(r"^Code: (\S+)")[1]
+        home = tmp_path / "friend"
+        friends = []
+        for name in ("Ben", "Cyn"):
+            friends.append(stack.enter_context(Program(program, cwd=home, env=environment_without_python(home))))
+            friends[-1].type(name, code)
+        for game in friends:
+            game.next_line("^Gold: 8$")
         (tmp_path / "server.py").unlink()
-        started[0].process.kill()
-        for game in started[1:]:
-            game.wait_for(".*(Ben|Cyn) is now the host.*")
-            game.wait_for(r"Gold: \d+", len(game.lines), count=3)
-            gold = [int(each[1]) for each in game.found(r"Gold: (\d+)")]
+        ada.kill()
+        for game in friends:
+            game.next_line("(Ben|Cyn) is now the host")
+            game.skip_lines()
+            for _ in range(3):
+                game.next_line(r"^Gold: \d+$")
+            gold = [int(each) for each in re.findall(r"^Gold: (\d+)\n", game.output, re.MULTILINE)]
             assert gold == list(range(1, len(gold) + 1))

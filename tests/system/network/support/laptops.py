@@ -53,7 +53,11 @@ class Laptops(ExitStack):
         self.callback(program.kill)
         self.running[number] = program
         self.started.append(program)
-        self.code = self.code or program.expect(r"code: +([-\w]+)\n")[1]
+        self.answer_start_screen(number)
+        self.code = self.code or program.expect(r"[Cc]ode: +([-\w]+)\n")[1]
+
+    def answer_start_screen(self, number):
+        """Do nothing, for a program that takes the name and the code as arguments."""
 
     def ask(self, number, line, pattern):
         program = self.running[number]
@@ -115,7 +119,10 @@ class Guessers(Laptops):
             self.play(number)
 
     def arguments(self, number):
-        return "-c", readme.GUESS, NAMES[number], *filter(None, [self.code])
+        return "-c", readme.GUESS
+
+    def answer_start_screen(self, number):
+        self.running[number].type(NAMES[number], self.code)
 
     def win(self, number):
         """Find the secret, and return the list of winners."""

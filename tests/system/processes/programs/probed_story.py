@@ -1,16 +1,19 @@
 """Runs the hosted story example. The first server to receive the line "unsaved" or "saved" dies without answering.
 
-It is killed before or after it has saved that line. The first argument is a folder in which kills are recorded.
+python probed_story.py FOLDER SCRIPT NAME PORT [CODE]
+
+The server is killed before or after it has saved that line. Kills are recorded in the folder.
 """
 
-import asyncio
 import os
 import signal
 import sys
 from contextlib import suppress
 from pathlib import Path
 
-folder, script, *arguments = sys.argv[1:]
+from failover.hosting import share_hosting
+
+folder, script, name, port, *code = sys.argv[1:]
 sys.path.insert(0, str(Path(script).parent))
 import hosted  # noqa: E402  # needs the path above
 
@@ -30,5 +33,10 @@ async def publish_or_die(server, connection):
     die_once(server, "saved")
 
 
+def open_without_asking(game_id, **options):
+    return share_hosting(game_id, name=name, code=code[0] if code else None, **options)
+
+
 hosted.Server.publish = publish_or_die
-asyncio.run(hosted.main(*arguments))
+hosted.start_screen = open_without_asking
+hosted.main(port)

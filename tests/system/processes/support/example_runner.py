@@ -22,6 +22,19 @@ class Terminals:
         self.running[len(self.running)] = program
         return program
 
+    def enter(self, name: str, code: str = "") -> str:
+        """Start a program, and answer its start screen in the terminal. Return the code that it then prints."""
+        program = self.start()
+        program.type(name, code)
+        return program.next_line(r"^Code: (\S+)")[1]
+
+    def enter_all(self, first: str, *others: str) -> str:
+        """Like `gather`, for a program with a start screen."""
+        code = self.enter(first)
+        for name in others:
+            self.enter(name, code)
+        return code
+
     def type(self, number: int, text: str) -> None:
         self.running[number].type(text)
 
