@@ -109,7 +109,7 @@ class Overlay:
         self._lines: list[str] = []
         self._has_input_ended = False
         self._changed: Reply[None] = Reply()
-        self._has_named_host = False
+        self._named_host = ""
         self._print_changes()
         game.add_listener(self._print_changes)
         _keyboard.send_lines_to(self._on_line)
@@ -143,16 +143,23 @@ class Overlay:
             state = self._state = self._model.state(with_players=False)
             if not state.is_closed:
                 self._print_if_new("code", _describe_code(state))
-            if state.host_name and not self._has_named_host:
-                self._has_named_host = True
-                _write(f"{state.host_name} is the host. Type /help for the commands.")
-            for notice in self._model.take_notices():
-                _write(notice)
+            self._print_notices(state.host_name)
             self._print_if_new("prompt", _describe_prompt(state))
             if state.prompt is None or not state.prompt.is_urgent:
                 self._print_if_new("lobby", _describe_lobby(state))
             if state.is_closed:
                 self._wake_reader()
+
+    def _print_notices(self, host_name: str) -> None:
+        """A terminal has no badge, and no migration names the host of a game that was resumed or rejoined."""
+        notices = self._model.take_notices()
+        if host_name and not self._named_host:
+            notices.insert(0, f"{host_name} is the host. Type /help for the commands.")
+        elif host_name not in ("", self._named_host) and f"{host_name} is now the host" not in " ".join(notices):
+            notices.append(f"{host_name} is the host.")
+        self._named_host = host_name or self._named_host
+        for notice in notices:
+            _write(notice)
 
     def _print_if_new(self, part: str, text: str) -> None:
         without_countdown = re.sub(r"within \d+ s", "", text)
