@@ -37,6 +37,7 @@ AUTOPILOT = f"""
 import sys
 sys.path.insert(0, {str(ROOT / "docs" / "examples" / "bumpers")!r})
 import drawing, window
+from failover.ui import Launcher
 
 def chase_nearest_ball(room):
     if room.view is None or room.seat not in room.view.cars:
@@ -45,14 +46,13 @@ def chase_nearest_ball(room):
     x, y = min(offsets, key=lambda offset: offset.length())
     return round(x), round(y)
 
-def play(room, screen, play=window.play):
+name, code = [*sys.argv[1:], None][:2]
+with Launcher(window.Bumpers).open(name, code) as room:
+    print("Room code:", room.code)
     drawing.held_direction = lambda: chase_nearest_ball(room)
     if room.phase == "lobby":
         room.ready()
-    play(room, screen)
-
-window.play = play
-window.main(*sys.argv[1:])
+    window.play(room)
 """
 
 

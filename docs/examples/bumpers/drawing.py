@@ -2,12 +2,14 @@
 
 import functools
 import math
+from collections.abc import Callable
 
 import pygame
 from model import DASH_COOLDOWN, GOAL_HEIGHT, HEIGHT, WIDTH, Car, Disc, World
 from pygame import Color, Rect, Surface, Vector2
 
 RGB = tuple[int, int, int]
+Events = list[pygame.event.Event]
 
 FIELD = Rect(30, 70, WIDTH, HEIGHT)
 SIZE = (WIDTH + 60, HEIGHT + 115)
@@ -27,10 +29,10 @@ def open_window(name: str) -> Surface:
     return pygame.display.set_mode(SIZE)
 
 
-def pressed_keys() -> list[int] | None:
+def pressed_keys(filter_events: Callable[[Events], Events] = list) -> list[int] | None:
     """Return the keys that were pressed since the last call, or None if the window was closed."""
     # Unlike a plain get(), wait() lets other threads run while the window is dragged on Windows.
-    events = [pygame.event.wait(1), *pygame.event.get(pump=False)]
+    events = filter_events([pygame.event.wait(1), *pygame.event.get(pump=False)])
     if any(event.type == pygame.QUIT for event in events):
         return None
     return [event.key for event in events if event.type == pygame.KEYDOWN]
@@ -41,25 +43,26 @@ def held_direction() -> tuple[int, int]:
     return keys[pygame.K_RIGHT] - keys[pygame.K_LEFT], keys[pygame.K_DOWN] - keys[pygame.K_UP]
 
 
-def draw(
-    screen: Surface, world: World | None, me: int | None, *, status: str, banner: str, notice: str = ""
-) -> None:
+def draw(screen: Surface, world: World | None, me: int | None, *, status: str, banner: str) -> None:
+    draw_game(screen, world, me, banner=banner)
+    write(screen, status, 22, GRAY, midright=(FIELD.right, 38))
+    pygame.display.flip()
+
+
+def draw_game(screen: Surface, world: World | None, me: int | None, *, banner: str = "", keys: str = "") -> None:
     screen.blit(background(), (0, 0))
     if world is not None:
         draw_world(screen, world, me)
-    write(screen, status, 22, GRAY, midleft=(FIELD.left, 38))
-    write(screen, "Arrows: steer    Space: dash", 22, GRAY, midright=(FIELD.right, 38))
-    write(screen, notice, 20, WHITE, center=(FIELD.centerx, FIELD.bottom + 24))
+    write(screen, f"Arrows: steer    Space: dash    {keys}", 22, GRAY, midleft=(FIELD.left, FIELD.bottom + 24))
     if banner:
         height = rendered(banner, 32, WHITE).get_height() + 56
         screen.fill((70, 70, 90), FIELD.inflate(0, height - HEIGHT), pygame.BLEND_RGB_MULT)
         write(screen, banner, 32, WHITE, center=FIELD.center)
-    pygame.display.flip()
 
 
 def draw_world(screen: Surface, world: World, me: int | None) -> None:
     for team, color in enumerate(TEAM_COLORS):
-        write(screen, str(world.scores[team]), 60, color, center=(FIELD.centerx - 40 + 80 * team, 38))
+        write(screen, str(world.scores[team]), 60, color, center=(FIELD.left + 30 + 80 * team, 38))
         if flash := world.flashes[team]:
             shine(screen, Vector2(goal(team).center), color, 20 * math.ceil(16 * flash))
     for ball in world.balls:

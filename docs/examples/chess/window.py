@@ -1,35 +1,18 @@
-"""Chess in a pyglet window (`pip install chess`).
-
-python window.py Ada                creates a room, or returns to Ada's saved room
-python window.py Ben CODE           joins a room
-python window.py Cyn CODE --watch   joins as a spectator
+"""Chess in a pyglet window: `pip install chess`, and then `python window.py`.
 
 To adjourn, close the window. Only the Leave button gives up the seat.
 """
 
-import argparse
 import math
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import get_args
 
 import pyglet
 from pyglet.customtypes import AnchorX
-
-from failover import FailoverError, Prompt
-from failover.rooms import (
-    Paused,
-    Reply,
-    Room,
-    Split,
-    StateChanged,
-    create_room,
-    join_room,
-    resume_room,
-    saved_rooms,
-)
 
 try:
     import chess
@@ -38,18 +21,19 @@ except ModuleNotFoundError:
 
 from rules import TIME_CONTROLS, Chess, Club, Color, Match
 
+from failover.rooms import GameEvent, Room
+from failover.ui.pyglet import Overlay, start_screen
+
 RGB = tuple[int, int, int]
 Action = Callable[[], object]
 
-WIDTH, HEIGHT = 940, 660
+WIDTH, HEIGHT = 940, 700
 SQUARE, BOARD_X, BOARD_Y = 64, 36, 84
 PANEL_X, PANEL_WIDTH = 576, 340
 MOVE_ROWS = 12
-CHOICE_Y = {"wait": 380, "keep": 380, "alone": 324, "rejoin": 232}  # fixed, so no button moves under the mouse
 CARD, BUTTON, GREEN = (48, 46, 43), (70, 67, 63), (92, 132, 56)
 LIGHT, DARK, LIGHT_MARKED, DARK_MARKED = (240, 217, 181), (181, 136, 99), (205, 210, 106), (170, 162, 58)
 WHITE, GRAY, GOLD, RED = (238, 236, 232), (160, 156, 150), (240, 196, 92), (224, 96, 80)
-REACH = {"internet": "Works over the internet", "lan": "Works on this network", "nowhere": ""}
 FONTS = ["Segoe UI", "Helvetica Neue", "DejaVu Sans"]
 BACK, MIDDLE, FRONT = (pyglet.graphics.Group(order) for order in range(3))
 
@@ -57,12 +41,11 @@ BACK, MIDDLE, FRONT = (pyglet.graphics.Group(order) for order in range(3))
 class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this class at run time
     """Rebuilds its sprites and labels after each event or click. Only the clocks change in between."""
 
-    def __init__(self, room: Room[Match, Club], name: str) -> None:
-        super().__init__(WIDTH, HEIGHT, f"Chess: {name}")
+    def __init__(self, room: Room[Match, Club]) -> None:
+        super().__init__(WIDTH, HEIGHT, f"Chess: {room.player.name}")
         pyglet.gl.glClearColor(0.14, 0.137, 0.13, 1)
         self.room = room
-        self.message = ""
-        self.is_prompt_open = False  # whether the player has reopened a prompt that is not urgent
+        self.overlay = Overlay(room, self, lobby=False)
         self.selected: chess.Square | None = None
         self.promotion = ""  # a pawn's move, such as "e7e8", while the player chooses the new piece
         self.scroll = 0  # how many rows of the move list are hidden at the bottom
@@ -74,9 +57,9 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
     def update(self, _: float) -> None:
         events = self.room.poll()
         for event in events:
-            if not isinstance(event, StateChanged | Paused | Split):
-                self.message = str(event)
-        if events or self.room.prompt != self.prompt:
+            if isinstance(event, GameEvent):
+                self.overlay.notify(str(event))
+        if events:
             self.build()
         for label, read in self.changing:
             if label.text != (text := read()):
@@ -89,7 +72,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
     def on_mouse_press(self, x: int, y: int, button: int, modifiers: int) -> None:
         for area, action in self.targets:
             if (x, y) in area:
-                self.message = ""
                 action()
                 self.build()
                 return
@@ -111,9 +93,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         self.room.send(Chess.play, uci)
         self.promotion, self.scroll = "", 0
 
-    def toggle_prompt(self) -> None:
-        self.is_prompt_open = not self.is_prompt_open
-
     def leave(self) -> None:
         self.room.leave()
         pyglet.app.exit()
@@ -122,8 +101,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
 
     def build(self) -> None:
         room, match = self.room, self.room.view
-        self.prompt = room.prompt
-        is_asking = self.prompt is not None and (self.prompt.is_urgent or self.is_prompt_open)
         self.batch = pyglet.graphics.Batch()
         self.drawn: list[object] = []  # pyglet draws an object only while something refers to it
         self.targets: list[tuple[pyglet.shapes.Rectangle, Action]] = []
@@ -131,12 +108,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         is_my_turn = room.phase == "playing" and match is not None and match.turn == room.seat
         if not is_my_turn:
             self.selected, self.promotion = None, ""
-        code = self.text("", PANEL_X, 636, size=14)
-        self.changing.append((code, lambda: f"Room code: {room.code}" if room.code else "Connecting..."))
-        self.text(self.message[:120], BOARD_X, 14, GOLD, size=10)
-        self.changing.append((self.text("", PANEL_X, 614, GRAY, size=9), lambda: REACH[room.reach]))
-        host = self.text("", PANEL_X + PANEL_WIDTH, 614, GRAY, size=9, anchor="right")
-        self.changing.append((host, lambda: f"Host: {room.host_name[:16] or 'none'}"))
         if match is None:
             board = chess.Board() if room.phase == "lobby" else chess.Board.empty()
             self.build_board(board, is_flipped=False, is_my_turn=False)
@@ -145,29 +116,16 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             self.build_board(match.board(), is_flipped=bottom != match.white, is_my_turn=is_my_turn)
             self.build_player(match, bottom, 30)
             self.build_player(match, 1 - bottom, 608)
-            if not is_asking:
-                self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
-        if self.prompt and is_asking:
-            self.build_prompt(self.prompt)
-        elif room.phase == "connecting":
+            self.build_moves(match.moves, MOVE_ROWS if room.phase == "playing" else 3)
+        if room.phase == "connecting" or room.is_paused:
             self.headline("Waiting for the others.")
             self.buttons(BOARD_Y, {"Leave": self.leave})
         elif room.phase == "playing" and match is not None:
             self.build_match(match)
         else:
             self.build_lobby()
-        if self.prompt and not self.prompt.is_urgent:
-            self.buttons(30, {"Back" if is_asking else "The game has split...": self.toggle_prompt})
-        elif room.spectators and room.phase != "over":  # after a match, some of them may be in the next lineup
+        if room.spectators and room.phase != "over":  # after a match, some of them may be in the next lineup
             self.text(f"Watching: {', '.join(room.spectators)}"[:44], PANEL_X, 48, GRAY, size=10)
-
-    def build_prompt(self, prompt: Prompt[Reply[None]]) -> None:
-        self.paragraph(prompt.text, 590, GOLD, size=12)
-        for choice in prompt.choices:
-            y = CHOICE_Y[choice.name]
-            self.buttons(y, {choice.label: choice.choose})
-            self.paragraph(choice.loss, y - 4, GRAY, size=10)
-        self.buttons(BOARD_Y, {"Leave": self.leave})
 
     def build_board(self, board: chess.Board, is_flipped: bool, is_my_turn: bool) -> None:
         last = [board.peek().from_square, board.peek().to_square] if board.move_stack else []
@@ -204,9 +162,10 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
             return f"{minutes}:{seconds:02}"
 
         score = room.lobby.points.get(player.id, 0)
-        self.text(f"{player.name[:20]} ({score:g})", BOARD_X, y + 18, WHITE if player.is_connected else GRAY, 14)
-        self.box(BOARD_X + 8 * SQUARE - 104, y, 104, 36, GREEN if has_turn else CARD)
-        clock = self.text("", BOARD_X + 8 * SQUARE - 52, y + 18, size=17, anchor="center")
+        color = WHITE if player.is_connected else GRAY
+        self.text(f"{player.name[:20]} ({score:g})", BOARD_X + 116, y + 18, color, 14)
+        self.box(BOARD_X, y, 104, 36, GREEN if has_turn else CARD)  # on the left, where no notice covers it
+        clock = self.text("", BOARD_X + 52, y + 18, size=17, anchor="center")
         self.changing.append((clock, read_clock))
 
     def build_moves(self, moves: list[str], rows: int) -> None:
@@ -271,12 +230,6 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
     def headline(self, text: str) -> None:
         self.text(text, PANEL_X, 580, GOLD, size=13)
 
-    def paragraph(self, text: str, top: int, color: RGB, size: int) -> None:
-        label = self.text(text, PANEL_X, top, color, size)
-        label.width = PANEL_WIDTH
-        label.multiline = True
-        label.anchor_y = "top"
-
     def buttons(self, y: int, actions: Mapping[str, Action], chosen: str = "") -> None:
         step = (PANEL_WIDTH + 8) // len(actions)
         for index, (name, action) in enumerate(actions.items()):
@@ -308,31 +261,8 @@ class Window(pyglet.window.Window):  # type: ignore[misc]  # pyglet picks this c
         return label
 
 
-def enter_room(name: str, code: str | None, plays: bool) -> Room[Match, Club]:
-    if code:
-        return join_room(Chess, code, name=name, plays=plays)
-    for saved in saved_rooms(Chess):
-        if saved.name == name:
-            return resume_room(Chess, saved)
-    return create_room(Chess, name=name, plays=plays)
-
-
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("name")
-    parser.add_argument("code", nargs="?")
-    parser.add_argument("--watch", action="store_true", help="enter without taking a seat")
-    arguments = parser.parse_args()
-    room = enter_room(arguments.name, arguments.code, plays=not arguments.watch)
-    with room:
-        print("Room code:", room.code or "none until the others are back")
-        pyglet.options.dpi_scaling = "stretch"  # keeps the coordinates the same on high-DPI screens
-        Window(room, arguments.name)
-        pyglet.app.run(1 / 30)
-
-
 if __name__ == "__main__":
-    try:
-        main()
-    except (FailoverError, KeyboardInterrupt) as error:  # such as a mistyped code
-        sys.exit(str(error) or "Stopped.")
+    pyglet.options.dpi_scaling = "stretch"  # keeps the coordinates the same on high-DPI screens
+    with suppress(KeyboardInterrupt), start_screen(Chess) as room:
+        Window(room)
+        pyglet.app.run(1 / 30)

@@ -1,4 +1,4 @@
-"""The samples, exactly as printed, let a player answer every prompt, and end with one line after a mistake.
+"""The samples, exactly as printed, let a player answer every prompt, and explain a mistake in one line.
 
 Each laptop is a network namespace, so both sides of a split can bind a sample's fixed port.
 """
@@ -10,8 +10,8 @@ import re
 import pytest
 
 from tests.support.tiers import long
-from tests.support.waiting import DEADLINE_S, wait_for
-from tests.system.network.support.samples import SAMPLES, Sample, Table, expect_host, interrupt
+from tests.support.waiting import wait_for
+from tests.system.network.support.samples import SAMPLES, Sample, Table, expect_host, interrupt, only_line
 
 TAKING_TURNS = ("tic-tac-toe", "cards")
 """Only one of the two players can move in these games, so the test cannot split them."""
@@ -19,13 +19,6 @@ TAKING_TURNS = ("tic-tac-toe", "cards")
 
 def samples(*in_ci):
     return [*in_ci, *long(*(name for name in SAMPLES if name not in in_ci))]
-
-
-def only_line(program):
-    """Wait until a program has failed, and return all that it has printed."""
-    assert program.wait(DEADLINE_S) == 1, program.output
-    assert len(program.output.splitlines()) == 1, program.output
-    return program.output
 
 
 @pytest.fixture
@@ -82,20 +75,22 @@ def test_a_real_time_server_splits_without_any_input(table, observer):
 
 
 @pytest.mark.parametrize("name", samples("guess"))
-def test_a_mistake_ends_a_sample_with_one_line(table, relaxed_timing):
+def test_a_sample_explains_a_mistake_in_one_line(table, relaxed_timing):
     ada = table.start("Ada")
-    port = table.sample.port
-    assert "Usage" in only_line(table.run("Ben"))
-    assert "code" in only_line(table.run("Ben", "Ben", port, table.code[:-1]))
-    assert re.search("already|another", only_line(table.start("Ada")))
-    interrupt(ada)
+    if not table.has_start_screen:
+        assert "Usage" in only_line(table.run("Ben"))
+    elif table.sample.port:
+        assert "Usage" in only_line(table.run("Ben", "Ben"))
+    assert "code" in table.refusal(table.enter("Ben", "Ben", table.code[:-1]))
+    assert re.search("already|another", table.refusal(table.start("Ada")))
+    table.interrupt(ada)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("name", ["trio", "own-server"])
-def test_the_code_of_no_game_ends_a_sample_with_one_line(table, relaxed_timing):
+def test_a_sample_explains_the_code_of_no_game_in_one_line(table, relaxed_timing):
     table.start("Ada")
-    assert "code" in only_line(table.run("Ben", "Ben", "K7QF-3MDA"))
+    assert "code" in table.refusal(table.enter("Ben", "Ben", "K7QF-3MDA"))
 
 
 @pytest.mark.long

@@ -22,6 +22,7 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 NAMES = ["Ada", "Ben", "Cyn"]
 PROBE = ROOT / "tests/system/processes/programs/probed_bumpers.py"
+WITHOUT_START_SCREEN = PROBE.with_name("without_start_screen.py")
 
 
 def kill_host(games, observer):
@@ -57,11 +58,11 @@ def test_bumpers_keeps_its_cars_and_keeps_moving(program, observer, tmp_path, mo
     script = shutil.copytree(ROOT / "docs/examples/bumpers", tmp_path / "bumpers") / "game.py"
     (port,) = free_ports(1)
     script.write_text(program.replace("5555", str(port)), encoding="utf-8")
-    with closing(Terminals(PROBE)) as games:
-        games.start(str(script), NAMES[0])
-        code = frame(games, 0)["status"].split()[1]
+    with closing(Terminals(WITHOUT_START_SCREEN)) as games:
+        games.start(NAMES[0], "", str(PROBE), str(script))
+        code = games.expect(0, r"Code: (\S+)")[1]
         for number in (1, 2):
-            games.start(str(script), NAMES[number], code)
+            games.start(NAMES[number], code, str(PROBE), str(script))
             frame(games, number)
         wait_for_motion(games, 2)
         for survivor in kill_host(games, observer):

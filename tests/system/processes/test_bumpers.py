@@ -5,6 +5,7 @@ import os
 import re
 import shutil
 import subprocess
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
@@ -12,18 +13,18 @@ import pytest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
-from tests.system.processes.support.example_runner import Terminals
+from tests.system.processes.support.example_windows import PROGRAMS, ExampleWindow
 from tests.system.support.ports import free_ports
-from tests.system.ui.support.screen import Display, Window, missing
+from tests.system.ui.support.screen import Display, missing
 from tests.unit.rooms.support.examples import EXAMPLES
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 
-class Player(Window):
-    def __init__(self, display, programs, script, name, *arguments):
-        program = programs.start(str(EXAMPLES / "bumpers" / script), name, *arguments)
-        super().__init__(display, program, Path(), name)
+class Player(ExampleWindow):
+    def __init__(self, display, folder, script, *arguments):
+        probe = PROGRAMS / "probed_bumpers.py"
+        super().__init__(display, folder, probe, str(EXAMPLES / "bumpers" / script), *arguments)
 
     @property
     def id(self):
@@ -34,22 +35,22 @@ class Player(Window):
         self.process.type("")
         return json.loads(self.process.next_line("Frame: (.*)")[1])[key]
 
-    def wait(self, key, condition):
+    def sees(self, key, condition):
         wait_for(lambda: condition(self.shown(key)), lambda: f"a change of {self.name}'s {key}: {self.shown(key)}")
 
     def sees_motion(self):
         for _ in range(3):
-            self.wait("balls", self.shown("balls").__ne__)
+            self.sees("balls", self.shown("balls").__ne__)
 
     def drive(self, watcher):
         """Hold a key until another player sees the car at the right wall, and then release it."""
-        self.wait("cars", lambda cars: self.name in cars)
-        watcher.wait("cars", lambda cars: self.name in cars)
+        self.sees("cars", lambda cars: self.name in cars)
+        watcher.sees("cars", lambda cars: self.name in cars)
         self.activate()
         self.display.run("xdotool", "keydown", "Right")
-        watcher.wait("cars", lambda cars: cars[self.name][0] > 750 and cars[self.name][1] == 1)
+        watcher.sees("cars", lambda cars: cars[self.name][0] > 750 and cars[self.name][1] == 1)
         self.display.run("xdotool", "keyup", "Right")
-        watcher.wait("cars", lambda cars: cars[self.name][1] == 0)
+        watcher.sees("cars", lambda cars: cars[self.name][1] == 0)
 
     def photograph(self, name):
         if folder := os.environ.get("SCREENSHOTS"):
@@ -57,32 +58,36 @@ class Player(Window):
 
 
 @pytest.fixture
-def start(require, monkeypatch):
+def start(require, monkeypatch, tmp_path):
     require(not missing(), f"needs {', '.join(missing())}")
-    display = Display()
-    monkeypatch.setenv("DISPLAY", display.name)
+    monkeypatch.setenv("PYTHONWARNINGS", "error")
     monkeypatch.setenv("SDL_FRAMEBUFFER_ACCELERATION", "0")  # software OpenGL would only be slower
-    programs = Terminals(Path(__file__).parent / "programs" / "probed_bumpers.py")
-    yield lambda *arguments: Player(display, programs, *arguments)
-    programs.close()
-    display.close()
+    with closing(Display()) as display, ExitStack() as players:
+
+        def start(name, script, *arguments):
+            player = players.enter_context(Player(display, tmp_path / name, script, *arguments))
+            if script != "socket_server.py":
+                player.activate()  # a window that opened later would take the keyboard from another
+            return player
+
+        yield start
 
 
 @pytest.mark.long
 def test_the_original_is_playable(start):
     (port,) = map(str, free_ports(1))
-    start("socket_server.py", port)
-    ada = start("socket_client.py", "Ada", port)
-    ada.drive(start("socket_client.py", "Ben", port))
+    start("server", "socket_server.py", port)
+    ada = start("Ada", "socket_client.py", "Ada", port)
+    ada.drive(start("Ben", "socket_client.py", "Ben", port))
     ada.sees_motion()
 
 
 @pytest.mark.long
 def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_choices(start, observer):
     (port,) = map(str, free_ports(1))
-    players = {"Ada": start("socket_hosted.py", "Ada", port)}
-    code = players["Ada"].shown("status").split()[1]
-    players["Ben"] = start("socket_hosted.py", "Ben", port, code)
+    players = {name: start(name, "socket_hosted.py", port) for name in ("Ada", "Ben")}
+    code = players["Ada"].host("Ada")
+    players["Ben"].join("Ben", code)
     players["Ben"].drive(players["Ada"])
 
     host = observer.wait_for_pair([each.process.pid for each in players.values()])
@@ -93,32 +98,47 @@ def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_ch
     survivor.photograph("hosted")
     assert survivor.close() == 0
 
-    returned = start("socket_hosted.py", host.name, port, code)
-    returned.wait("banner", lambda text: "A: Continue alone" in text)
+    returned = start(host.name, "socket_hosted.py", port)
+    returned.return_with(code)
+    returned.shows("Continue alone")
     returned.photograph("hosted-prompt")
-    returned.keys("a")
+    returned.click("Continue alone.*")
     returned.sees_motion()
 
 
 @pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
 def test_a_guide_program_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, program):
-    play_through_a_kill(start, observer, tmp_path, program)
+    script = save_beside_the_example(tmp_path, program)
+    ada = start("Ada", script)
+    ben = start("Ben", script)
+    code = ada.host("Ada")
+    if program == readme.PORTED_LOOP:
+        ada.click("Ready")
+        ada.hides("Lobby")
+    ben.join("Ben", code)
+    play_through_a_kill(observer, ada, ben)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("number", [0, 1], ids=["server", "loop"])
 def test_a_readme_program_of_0_5_0_works_with_the_current_example_modules(start, observer, tmp_path, number):
     page = subprocess.check_output(["git", "show", "e036e98b:README.md"], cwd=ROOT, encoding="utf-8")
-    play_through_a_kill(start, observer, tmp_path, re.findall(r"```python\n(.*?)```", page, re.DOTALL)[number])
+    script = save_beside_the_example(tmp_path, re.findall(r"```python\n(.*?)```", page, re.DOTALL)[number])
+    ada = start("Ada", script, "Ada")
+    ben = start("Ben", script, "Ben", ada.shown("status").split()[1])
+    play_through_a_kill(observer, ada, ben)
 
 
-def play_through_a_kill(start, observer, tmp_path, program):
+def save_beside_the_example(tmp_path, program):
     script = shutil.copytree(EXAMPLES / "bumpers", tmp_path / "bumpers") / "game.py"
     (port,) = free_ports(1)
     script.write_text(program.replace("5555", str(port)), encoding="utf-8")
-    players = {"Ada": start(script, "Ada")}
-    players["Ben"] = start(script, "Ben", players["Ada"].shown("status").split()[1])
-    players["Ben"].drive(players["Ada"])
+    return script
+
+
+def play_through_a_kill(observer, ada, ben):
+    players = {"Ada": ada, "Ben": ben}
+    ben.drive(ada)
 
     host = observer.wait_for_pair([each.process.pid for each in players.values()])
     players.pop(host.name).process.kill()
@@ -130,30 +150,32 @@ def play_through_a_kill(start, observer, tmp_path, program):
 
 @pytest.mark.long
 def test_the_balls_keep_flying_when_the_host_is_killed_and_wait_after_a_resume(start, observer):
-    ada = start("window.py", "Ada")
-    code = ada.shown("status").split()[1]
-    ben = start("window.py", "Ben", code)
-    ben.keys("Return")
-    ada.wait("banner", lambda text: "1 of 2" in text)
+    ada, ben, cyn = (start(name, "window.py") for name in ("Ada", "Ben", "Cyn"))
+    code = ada.host("Ada")
+    ben.join("Ben", code)
+    ben.click("Ready")
+    ben.shows("Waiting for Ada to get ready")
+    ada.shows("Ready Ben")
     ada.photograph("lobby")
-    ada.keys("Return")
+    ada.click("Ready")
     ben.sees_motion()
-    cyn = start("window.py", "Cyn", code)
-    cyn.wait("status", lambda text: text.endswith("Host: Ada"))
+    cyn.join("Cyn", code)
+    cyn.shows("Host: Ada")
 
     assert observer.wait_for_host().name == "Ada"
     ada.process.kill()
-    cyn.wait("status", lambda text: text.endswith(("Host: Ben", "Host: Cyn")))
+    cyn.shows("Host: (Ben|Cyn)")
     cyn.sees_motion()
     cyn.photograph("match")
     cyn.drive(ben)
 
     for player in (ben, cyn):
         assert player.close() == 0
-    ben = start("window.py", "Ben", code)
-    cyn = start("window.py", "Cyn", code)
+    ben, cyn = (start(name, "window.py") for name in ("Ben", "Cyn"))
+    ben.return_with(code)
+    cyn.continue_saved_game()
     for player in (ben, cyn):
-        player.wait("banner", lambda text: "Press P" in text)
+        player.sees("banner", lambda text: "Press P" in text)
     assert ben.shown("balls") == cyn.shown("balls") != []
     ben.photograph("resumed")
     ben.keys("p")

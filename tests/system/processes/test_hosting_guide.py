@@ -43,15 +43,15 @@ def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_i
     with closing(Terminals(tmp_path / "gold.py")) as game:
         with socket.socket(type=socket.SOCK_DGRAM) as other_program:
             other_program.bind(("127.0.0.1", port))
-            game.start("Ada")
+            game.start().type("Ada", "")
             code = game.expect(0, r"Code: (\S+)")[1]
             game.expect(0, "cannot run the server: another program is using its port")
-        game.start("Ben", code)
+        game.start().type("Ben", code)
         for number in game.running:
             game.expect(number, "Gold: 5")
 
         (survivor,) = game.kill(game.running[host_of_pair(game, observer)].pid)
-        game.expect(survivor, f"The host is {NAMES[survivor]}")
+        game.expect(survivor, f"{NAMES[survivor]} is now the host")
         assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 1
         assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 2  # the first answer may be the former host's
 

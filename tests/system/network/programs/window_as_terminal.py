@@ -5,9 +5,13 @@ python window_as_terminal.py SCRIPT ARGUMENTS...
 A window does not show when a move or a save has been committed, so this program also prints "Confirmed".
 The line "close" closes the window, and "drag" blocks its event loop until "drop", as Windows does. In Bumpers,
 "watch N" prints "Moved" once the balls have been drawn in N more positions.
+
+Each card of `failover.ui` is printed as one line. "open NAME [CODE]" fills in the start screen, and "click LABEL"
+waits for a button of the overlay whose label begins that way.
 """
 
 import itertools
+import queue
 import runpy
 import sys
 import threading
@@ -18,6 +22,10 @@ import pygame
 
 from failover.hosting import Hosting
 from failover.rooms import Room
+from failover.ui.layout import Text
+from failover.ui.overlay_view import OverlayView
+from failover.ui.pygame import _Toolkit
+from failover.ui.start_view import StartView
 
 del sys.argv[0]
 folder = Path(sys.argv[0]).parent
@@ -27,12 +35,44 @@ frame = []
 is_dropped = threading.Event()
 is_dropped.set()
 ball_positions = set()
+forms = queue.SimpleQueue()
+clicks = []
 
 
 class RecordingFont(pygame.font.Font):
     def render(self, text, *arguments, **options):
-        frame.append(text)
+        if len(text) > 1:  # `failover.ui` renders single characters to choose a font
+            frame.append(text)
         return super().render(text, *arguments, **options)
+
+
+def record_cards(toolkit, surface, cards):
+    for card in cards:
+        frame.append(" ".join(item.text for item in card.items if isinstance(item, Text) and item.text))
+
+
+def fill_in(view, size, now, update=StartView.update):
+    if not forms.empty():
+        model = view._model
+        model.name, _, model.code = forms.get().partition(" ")
+        if model.code:
+            model.join()
+        else:
+            model.host()
+    update(view, size, now)
+
+
+def click(view, size, now, update=OverlayView.update):
+    update(view, size, now)
+    if not clicks or view.dialog is None:
+        return
+    for rect, button in view.dialog.targets:
+        if button.label.startswith(clicks[0]) and button.is_enabled:
+            position = (view.dialog.rect.x + rect.x + 5, view.dialog.rect.y + rect.y + 5)
+            for kind in (pygame.MOUSEBUTTONDOWN, pygame.MOUSEBUTTONUP):
+                pygame.event.post(pygame.event.Event(kind, button=1, pos=position))
+            del clicks[0]
+            return
 
 
 def print_new_texts():
@@ -92,8 +132,13 @@ def press_keys():
             is_dropped.set()
         elif line.startswith("watch "):
             watch_balls(int(line.split()[1]))
+        elif line.startswith("open "):
+            forms.put(line.removeprefix("open ").strip())
+        elif line.startswith("click "):
+            clicks.append(line.removeprefix("click ").strip())
         else:
-            pygame.event.post(pygame.event.Event(pygame.KEYDOWN, key=pygame.key.key_code(line.strip())))
+            for kind in (pygame.KEYDOWN, pygame.KEYUP):
+                pygame.event.post(pygame.event.Event(kind, key=pygame.key.key_code(line.strip())))
 
 
 if folder.name == "bumpers":
@@ -105,6 +150,9 @@ if folder.name == "bumpers":
     drawing.write = lambda screen, text, *_, **__: frame.append(text)  # its cache would hide texts from the font
 else:
     pygame.font.Font = RecordingFont
+_Toolkit.draw = record_cards
+StartView.update = fill_in
+OverlayView.update = click
 Room.send = reporting(Room.send, every=1)
 Hosting.save = reporting(Hosting.save, every=30)  # a save with a callback skips the usual batching
 pygame.event.wait = wait_for_event

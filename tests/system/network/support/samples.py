@@ -17,6 +17,7 @@ from tests.unit.rooms.support.examples import EXAMPLES
 NAMES = ("Ada", "Ben", "Cyn")
 PROGRAMS = Path(__file__).parents[1] / "programs"
 WINDOW_AS_TERMINAL = PROGRAMS / "window_as_terminal.py"
+READY = "click Ready"
 BIDS, _, PLAY, _ = readme.blocks("docs/rooms/tutorial.md")
 TAG, TAG_TRIO, TAG_LOOP = readme.blocks("docs/low-level/tutorial.md")
 PRINTED = {
@@ -52,15 +53,15 @@ SAMPLES = {
     "trio": Sample("trio_server.py", started=r"Turn \d", moved=r"Turn \d"),
     "guess": Sample("guess.py", started="Guess a number", move="0", moved="Higher"),
     "own-server": Sample("bumpers/own_server.py", has_window=True, started="\nBen\n"),
-    "ported-loop": Sample("bumpers/ported_loop.py", has_window=True, started="\nBen\n", move="space"),
+    "ported-loop": Sample("bumpers/ported_loop.py", has_window=True, ready=READY, started="\nBen\n", move="space"),
     "socket-hosted": Sample("bumpers/socket_hosted.py", has_window=True, port="5555", started="\nBen\n"),
-    "bumpers": Sample("bumpers/window.py", has_window=True, ready="return", started="\nBen\n", move="space"),
+    "bumpers": Sample("bumpers/window.py", has_window=True, ready=READY, started="\nBen\n", move="space"),
     "gold": Sample("gold.py", started="(?s)Gold.*Gold", moved="(?s)Gold.*Gold.*Gold"),
     "story": Sample("story/hosted.py", port="5555", started="Story:", move="Once", moved="You wrote"),
     "quiz": Sample("quiz.py", started="What is", move="56", moved="Which planet"),
     "tutorial": Sample("play.py", ready="ready", started="Bid one of", move="5\n5", moved="already bid"),
     "tic-tac-toe": Sample("tic_tac_toe.py", started="1 2 3"),
-    "cards": Sample("cards/window.py", has_window=True, ready="r", started=" turn: "),
+    "cards": Sample("cards/window.py", has_window=True, ready=READY, started=" turn: "),
 }
 
 
@@ -74,6 +75,7 @@ class Table(ExitStack):
         self.folder = shutil.copytree(EXAMPLES, folder / "examples")
         for name, source in PRINTED.items():
             (self.folder / name).write_text(source, encoding="utf-8")
+        self.has_start_screen = "start_screen" in (self.folder / sample.script).read_text(encoding="utf-8")
         self.code = ""
         self.wrappers = []
         """Programs that run the rest of their command line, after adding probes."""
@@ -92,9 +94,20 @@ class Table(ExitStack):
         prefix = [*inside(self.lan.namespaces[NAMES.index(laptop)]), "env", "--default-signal=INT"]
         return self.enter_context(start_python(prefix, [*self.wrappers, *command], environment))
 
+    def enter(self, laptop, name, code):
+        """Run the sample, and give it a name and a code, which is empty for a new game."""
+        if not self.has_start_screen:
+            return self.run(laptop, name, self.sample.port, code)
+        program = self.run(laptop, self.sample.port)
+        if self.sample.has_window:
+            program.type(f"open {name} {code}")
+        else:
+            program.type(name, code)
+        return program
+
     def start(self, name):
-        program = self.run(name, name, self.sample.port, self.code)
-        self.code = self.code or program.expect(r"[Cc]ode:? (\w{4}-\w{4})")[1]
+        program = self.enter(name, name, self.code)
+        self.code = self.code or program.expect(r"(?:[Cc]ode:? |\n)(\w{4}-\w{4})\s")[1]
         return program
 
     def gather(self):
@@ -102,25 +115,48 @@ class Table(ExitStack):
         ben = self.start("Ben")
         if self.sample.ready:
             for player in (ben, ada):
-                player.expect("In the lobby|Press .* ready")
+                player.expect("In the lobby|Lobby .*Ben")
                 player.type(self.sample.ready)
         ada.expect(self.sample.started)
         expect_host(ben, "Ada")
         return ada, ben
 
     def choose(self, player, label):
-        """Type the word or the key that is shown beside a choice. Return the length of the earlier output."""
-        answer = player.expect(rf"(\w+)'?: {label}")[1]
+        """Click on a choice, or type the word that is shown beside it. Return the length of the earlier output."""
+        if self.sample.has_window:
+            player.expect(label)
+            answer = f"click {label}"
+        else:
+            answer = player.expect(rf"(/?\w+)'?: {label}")[1].lower()
         since = len(player.output)
-        player.type(answer.lower())
+        player.type(answer)
         return since
+
+    def refusal(self, program):
+        """Wait until the sample has failed to open a game, and return the sentence that the player sees."""
+        if not self.has_start_screen:
+            return only_line(program)
+        if self.sample.has_window:
+            sentence = program.expect(r"Join Paste (?!Connecting|Or continue)([^\n]*\.)")[1]
+        else:
+            sentence = program.expect(r"(?s)\.\.\.\n([^\n]+)\n.*Enter a code")[1]
+        assert program.poll() is None, "the player can try again"
+        self.interrupt(program)
+        return sentence
+
+    def interrupt(self, player):
+        if self.has_start_screen:
+            assert player.stop(signal.SIGINT) == 0, player.output
+            assert "Traceback" not in player.output
+        else:
+            interrupt(player)
 
     def quit(self, player):
         if self.sample.has_window:
             player.type("close")
             assert player.wait(DEADLINE_S) == 0, player.output
         else:
-            interrupt(player)
+            self.interrupt(player)
 
     def move(self, player):
         since = len(player.output)
@@ -131,6 +167,13 @@ class Table(ExitStack):
 
 def expect_host(player, name, since=0):
     player.expect(rf"Host: {name}|The host is {name}|{name} is (now )?the host", since)
+
+
+def only_line(program):
+    """Wait until a program has failed, and return all that it has printed."""
+    assert program.wait(DEADLINE_S) == 1, program.output
+    assert len(program.output.splitlines()) == 1, program.output
+    return program.output
 
 
 def interrupt(player):

@@ -34,6 +34,8 @@ def track(kind):
 
 def print_items(_):
     for window in pyglet.app.windows:
+        if not hasattr(window, "batch"):  # the start screen
+            continue
         shown = [each for each in alive if each.batch is window.batch and each.visible]
         items = [[each.text, each.x, window.height - each.y] for each in shown]
         if items != printed:
