@@ -26,8 +26,8 @@ def describe(cards):
 
 def window_id(view):
     if hasattr(view._toolkit, "_window"):  # pyglet
-        return view._toolkit._window._window
-    return sys.modules["pygame"].display.get_wm_info()["window"]
+        return str(view._toolkit._window._window)
+    return ""  # `get_wm_info` of pygame-ce 2.5.9 can crash under X11, so the test searches for the window
 
 
 def probe(view_class, path):
@@ -41,7 +41,7 @@ def probe(view_class, path):
         if view.cards and view.cards != written:
             written = view.cards
             history.update(dict.fromkeys(" ".join(line[0] for line in describe([card])) for card in view.cards))
-            frame = {"window": str(window_id(view)), "lines": list(describe(view.cards)), "history": list(history)}
+            frame = {"window": window_id(view), "lines": list(describe(view.cards)), "history": list(history)}
             path.with_suffix(".tmp").write_text(json.dumps(frame), encoding="utf-8")
             path.with_suffix(".tmp").replace(path)
         update(view, size, now)

@@ -58,7 +58,9 @@ class ScreensWindow(Window):
     @property
     def id(self) -> str:
         """The X window ID. It is looked up each time, because a start screen may have a window of its own."""
-        return self.wait(lambda: self.facts.get("window"), "the first frame")
+        search = ("xdotool", "search", "--onlyvisible", "--pid", str(self.process.pid))
+        facts = self.wait(lambda: self.facts, "the first frame")
+        return facts["window"] or self.wait(lambda: self.display.run(*search).strip(), "an X window")
 
     @property
     def lines(self) -> list[Line]:
