@@ -62,6 +62,7 @@ def start(require, monkeypatch, tmp_path):
     require(not missing(), f"needs {', '.join(missing())}")
     monkeypatch.setenv("PYTHONWARNINGS", "error")
     monkeypatch.setenv("SDL_FRAMEBUFFER_ACCELERATION", "0")  # software OpenGL would only be slower
+    monkeypatch.setenv("SDL_MOUSE_FOCUS_CLICKTHROUGH", "1")  # or SDL drops a click just after the focus
     with closing(Display()) as display, ExitStack() as players:
 
         def start(name, script, *arguments):

@@ -30,6 +30,7 @@ def open_window(require, tmp_path, monkeypatch):
     for name, value in ({} if SCREENSHOTS else NO_RASTERIZING).items():
         monkeypatch.setenv(name, value)
     monkeypatch.setenv("SDL_FRAMEBUFFER_ACCELERATION", "0")  # software OpenGL would only be slower
+    monkeypatch.setenv("SDL_MOUSE_FOCUS_CLICKTHROUGH", "1")  # or SDL drops a click just after the focus
     monkeypatch.setenv("SDL_AUDIODRIVER", "dummy")
     display, windows = Display(), []
 
@@ -107,7 +108,7 @@ def test_chess_survives_a_killed_host_and_is_adjourned_during_a_rematch(open_win
     cyn.shows_label("bxa8=N")
     ben.click_label("Offer a draw")
     ada.shows_label("Accept draw")
-    ada.shows("Ben offers a draw")
+    ada.has_shown("Ben offers a draw")
     photograph(ada, "chess-offer")
     ada.click_label("Decline")
     ben.shows_label("Offer a draw")
