@@ -59,7 +59,7 @@ SAMPLES = {
     "gold": Sample("gold.py", started="(?s)Gold.*Gold", moved="(?s)Gold.*Gold.*Gold"),
     "story": Sample("story/hosted.py", port="5555", started="Story:", move="Once", moved="You wrote"),
     "quiz": Sample("quiz.py", started="What is", move="56", moved="Which planet"),
-    "tutorial": Sample("play.py", ready="ready", started="Bid one of", move="5\n5", moved="already bid"),
+    "tutorial": Sample("play.py", ready="/ready", started="Bid one of", move="5\n5", moved="already bid"),
     "tic-tac-toe": Sample("tic_tac_toe.py", started="1 2 3"),
     "cards": Sample("cards/window.py", has_window=True, ready=READY, started=" turn: "),
 }
