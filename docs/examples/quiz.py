@@ -62,9 +62,7 @@ async def send_answers(room: Room[Board], overlay: Overlay) -> None:
 
 
 async def play(room: Room[Board]) -> None:
-    sender = asyncio.create_task(send_answers(room, Overlay(room, lobby=False)))
-    if room.phase == "lobby":
-        await room.ready()
+    sender = asyncio.create_task(send_answers(room, Overlay(room, lobby="auto")))
     async for event in room.events():
         if room.phase == "over":
             print("Final score:", room.result)

@@ -30,9 +30,7 @@ class TicTacToe(Game[list[str]]):
 
 
 def play(room: Room[list[str]]) -> None:
-    overlay = Overlay(room, lobby=False)
-    if room.phase == "lobby" and not room.player.is_spectator:
-        room.ready()
+    overlay = Overlay(room, lobby="auto")
     while room.phase != "over" and not room.is_closed:
         for line in overlay.lines():
             room.send(TicTacToe.mark, line)

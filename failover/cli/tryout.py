@@ -55,7 +55,8 @@ def try_(
 
     PROGRAM runs once for each of Ada, Ben, Cyn and so on, and the argument NAME is replaced by the player's name.
     Whichever of `create_room`, `join_room`, `resume_room`, `open_room`, `share_hosting` and `open_hosting` it
-    calls, it enters the same room under that name. The call returns when all players are in the room.
+    calls, it enters the same room under that name, and `start_screen` asks nothing. The call returns when all
+    players are in the room.
 
     Press `k` to kill the host, and `r` to restart the players that were killed or have exited. After an edit,
     press `e` to restart everyone in the same game, or `n` for a new room. To send a line to a player's standard
@@ -76,10 +77,10 @@ def try_(
     `addresses`, the room uses only loopback, and its code admits no other players. A fixed `port` is ignored.
     To test a late joiner, start the programs yourself.
 
-    Example: failover try --players 4 play.py NAME
+    Example: failover try --players 4 play.py
     """
     if not is_module and not Path(program).exists():
-        raise click.ClickException(f"cannot find {program}; name a Python file, as in: failover try play.py NAME")
+        raise click.ClickException(f"cannot find {program}; name a Python file, as in: failover try play.py")
     for each in shutdown_signals():
         signal.signal(each, signal.default_int_handler)
     folder, terminal = Path(tempfile.mkdtemp(prefix="failover-try-")), Terminal()

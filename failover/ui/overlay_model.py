@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 from failover import Epoch, HostChanged, MemberId, Prompt, fingerprint
 from failover.hosting import Hosting
@@ -30,6 +30,8 @@ from failover.rooms import (
     SeatRequested,
     SplitEnded,
 )
+
+LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
 _SHOWN_AS_THEY_ARE = (
@@ -110,13 +112,17 @@ class OverlayModel:
 
     Args:
         game: The open room or `Hosting`.
-        lobby: Pass False if the game draws its own lobby.
+        lobby: Pass False if the game has its own lobby. With "auto", the player is ready at once, and the lobby
+            appears only if the first match has to wait.
         bots: Whether the lobby lets the owner add bots; see `Game.run_on_host`.
     """
 
-    def __init__(self, game: Room[Any, Any, Any] | Hosting, *, lobby: bool = True, bots: bool = False) -> None:
+    def __init__(
+        self, game: Room[Any, Any, Any] | Hosting, *, lobby: LobbyMode = True, bots: bool = False
+    ) -> None:
         self._game = game
-        self._has_lobby = lobby
+        self._lobby = lobby
+        self._has_sent_ready = False
         self._has_bots = bots
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
         """A deque is thread-safe, so the polling thread can append while the drawing thread pops."""
@@ -124,6 +130,7 @@ class OverlayModel:
         self._epoch: Epoch | None = None
         self._lost_host_name = ""
         """The player whose disconnection the notice about a migration has already reported."""
+        self._get_ready()
         game.add_listener(self._on_events)
 
     def notify(self, text: str) -> None:
@@ -143,7 +150,7 @@ class OverlayModel:
         prompt = game.prompt
         lobby_text = ""
         lobby_actions: tuple[LobbyAction, ...] = ()
-        if isinstance(game, Room) and self._has_lobby and game.phase in ("lobby", "over") and not game.is_closed:
+        if isinstance(game, Room) and self._shows_lobby(game):
             lobby_text = _describe_lobby(game)
             lobby_actions = self._lobby_actions(game)
         players: tuple[PlayerRow, ...] = ()
@@ -162,17 +169,32 @@ class OverlayModel:
             is_closed=game.is_closed,
         )
 
+    def _shows_lobby(self, room: Room[Any, Any, Any]) -> bool:
+        if room.is_closed or not self._lobby:
+            return False
+        if self._lobby == "auto":
+            return room.phase == "lobby" and (room.player.is_ready or room.player.is_spectator)
+        return room.phase in ("lobby", "over")
+
+    def _get_ready(self) -> None:
+        room = self._game
+        if self._lobby != "auto" or self._has_sent_ready or not isinstance(room, Room):
+            return
+        if room.phase == "lobby" and not room.player.is_spectator:
+            self._has_sent_ready = True
+            room.ready()
+
     def _lobby_actions(self, room: Room[Any, Any, Any]) -> tuple[LobbyAction, ...]:
         me = room.player
         actions = []
-        if me.is_ready:
+        if me.is_ready and self._lobby != "auto":
             actions.append(LobbyAction("unready", "Not ready", partial(room.ready, False)))
-        elif not me.is_spectator:
+        elif not me.is_ready and not me.is_spectator:
             actions.append(LobbyAction("ready", "Play again" if room.match else "Ready", room.ready))
         if room.is_owner and self._has_bots:
             actions.append(LobbyAction("bot", "Add a bot", room.add_bot))
-        if room.is_owner and (me.is_ready or me.is_spectator) and _awaited(room):
-            actions.append(LobbyAction("start", "Start anyway", room.start))
+        if room.is_owner and (me.is_spectator or (me.is_ready and _awaited(room))):
+            actions.append(LobbyAction("start", "Start now", room.start))
         return tuple(actions)
 
     def _on_events(self, events: Sequence[object]) -> None:
@@ -180,6 +202,7 @@ class OverlayModel:
             if text := self._describe(event):
                 self.notify(text)
         self._host_name = self._host_name or self._game.host_name
+        self._get_ready()  # a resumed room enters its lobby later
 
     def _describe(self, event: object) -> str:
         match event:

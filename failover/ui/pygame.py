@@ -16,7 +16,7 @@ from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.layout import Box, Card, Text
-from failover.ui.overlay_model import OverlayModel
+from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView
 from failover.ui.screen import Screen
 from failover.ui.start_model import StartModel
@@ -107,7 +107,8 @@ class Overlay:
         game: The open room or `Hosting`.
         corner: Where the code and the host appear: "topleft", "topright", "bottomleft" or "bottomright".
         key: The key that lists the players, and that lets the keyboard answer a dialog.
-        lobby: Pass False if the game draws its own lobby.
+        lobby: Pass False if the game has its own lobby. With "auto", the player is ready at once, and the lobby
+            appears only if the first match has to wait.
         bots: Whether the lobby lets the owner add bots.
         theme: The colors and the font.
     """
@@ -118,7 +119,7 @@ class Overlay:
         *,
         corner: Corner = "topright",
         key: int = pygame.K_F2,
-        lobby: bool = True,
+        lobby: LobbyMode = True,
         bots: bool = False,
         theme: Theme = _DEFAULT_THEME,
     ) -> None:

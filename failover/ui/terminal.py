@@ -15,7 +15,7 @@ from typing import Any, overload
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Reply, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
-from failover.ui.overlay_model import OverlayModel, OverlayState, PlayerRow
+from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.start_model import StartModel
 
 __all__ = ["Overlay", "start_screen"]
@@ -94,11 +94,14 @@ class Overlay:
 
     Args:
         game: The open room or `Hosting`.
-        lobby: Pass False if the game has its own lobby.
+        lobby: Pass False if the game has its own lobby. With "auto", the player is ready at once, and the lobby
+            appears only if the first match has to wait.
         bots: Whether the lobby lets the owner add bots.
     """
 
-    def __init__(self, game: Room[Any, Any, Any] | Hosting, *, lobby: bool = True, bots: bool = False) -> None:
+    def __init__(
+        self, game: Room[Any, Any, Any] | Hosting, *, lobby: LobbyMode = True, bots: bool = False
+    ) -> None:
         self._game = game
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._lock = threading.RLock()
@@ -147,6 +150,7 @@ class Overlay:
             self._print_if_new("prompt", _describe_prompt(state))
             if state.prompt is None or not state.prompt.is_urgent:
                 self._print_if_new("lobby", _describe_lobby(state))
+                self._print_if_new("actions", " ".join(_HINTS[each.name] for each in state.lobby_actions))
             if state.is_closed:
                 self._wake_reader()
 
@@ -212,7 +216,13 @@ _HELP = """\
   /kick NAME  Remove a player. Only the owner can do this.
   /ticket     Show a long invitation, for networks on which the code does not work.
   Press Ctrl+C to quit."""
-_SOMETIMES_AVAILABLE = ("/wait", "/alone", "/keep", "/rejoin", "/ready", "/unready", "/start", "/bot")
+_HINTS = {
+    "ready": "Type /ready when you are ready.",
+    "unready": "Type /unready if you need more time.",
+    "bot": "Type /bot to add a bot.",
+    "start": "Type /start to start now.",
+}
+_SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *_HINTS)]
 
 
 def _describe_code(state: OverlayState) -> str:
@@ -230,9 +240,14 @@ def _describe_prompt(state: OverlayState) -> str:
 def _describe_lobby(state: OverlayState) -> str:
     if not state.lobby_text:
         return ""
-    names = [f"{each.name} (ready)" if each.is_ready else each.name for each in state.players if each.is_connected]
-    actions = [f"  Type /{each.name}: {each.label}." for each in state.lobby_actions]
-    return "\n".join([f"In the lobby: {', '.join(names)}. {state.lobby_text}", *actions])
+    names = [_name_in_lobby(each) for each in state.players if each.is_connected]
+    return f"In the lobby: {', '.join(names)}. {state.lobby_text}"
+
+
+def _name_in_lobby(row: PlayerRow) -> str:
+    if "Watching" in row.notes:
+        return f"{row.name} (watching)"
+    return f"{row.name} (ready)" if row.is_ready else row.name
 
 
 def _describe_players(state: OverlayState) -> str:

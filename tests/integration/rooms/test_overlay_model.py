@@ -51,6 +51,18 @@ async def test_the_lobby_says_what_the_match_is_waiting_for(party):
     assert model.state().lobby_actions[0].label == "Play again"
 
 
+async def test_an_automatic_lobby_appears_only_while_the_first_match_waits(party):
+    ada = await party.open(Diary, "Ada")
+    model = OverlayModel(ada.room, lobby="auto")
+    assert model.state().lobby_text == ""
+    await ada.until(lambda room: room.player.is_ready)
+    assert (model.state().lobby_text, actions(model)) == ("Waiting for more players.", {})
+    OverlayModel((await party.open(Diary, "Ben", ada.room.code)).room, lobby="auto")
+    await ada.until(lambda room: room.phase == "playing")
+    await ada.room.send(Diary.finish)
+    assert model.state().lobby_text == ""
+
+
 async def test_only_the_owner_can_kick_and_that_includes_bots_and_spectators(party):
     ada, ben = await party.lobby(WatchedDiary, ("Ada", "Ben"))
     cyn = await party.open(WatchedDiary, "Cyn", ada.room.code, plays=False)

@@ -27,7 +27,7 @@ def python_with(package, folder):
     python = folder / "bin" / "python"
     subprocess.run([sys.executable, "-m", "pip", "--python", python, "install", "-q", package], check=True)
     (site,) = folder.glob("lib/*/site-packages")
-    (site / "tests.pth").write_text(sysconfig.get_path("purelib"))
+    (site / "inherited.pth").write_text(sysconfig.get_path("purelib"))
     return str(python)
 
 

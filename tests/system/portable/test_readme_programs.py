@@ -6,7 +6,6 @@ import re
 import shutil
 import signal
 from contextlib import closing
-from functools import partial
 
 import psutil
 import pytest
@@ -83,23 +82,18 @@ def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
         games.expect(second, r"Tried: 0, 101\.")
 
 
-def knows_the_fitness(games, number):
-    """The first call of the sample's callback comes before it has a name, so the scores arrive with the second."""
-    games.type(number, "/players")
-    rows = dict(games.expect(number, r"^(Ada|Ben|Cyn): (.*)").groups() for _ in NAMES)
-    return rows["Ben"].endswith("fitness 20") and rows["Cyn"].endswith("fitness 240")
-
-
 def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     script = tmp_path / "game.py"
     script.write_text(readme.TRIO_SERVER, encoding="utf-8")
     with closing(Terminals(script)) as games:
-        games.enter_all(*NAMES)
+        code = ""
+        for name in NAMES:
+            program = games.start(name)  # the argument selects the fitness
+            program.type(name, code)
+            code = program.next_line(r"^Code: (\S+)")[1]
         games.expect(1, "Ada.* host")
         games.expect(0, "Turn 3")
-        for number in (1, 2):
-            wait_for(partial(knows_the_fitness, games, number), "the fitness of Ben and Cyn")
         assert kill_host(games, observer) == [1, 2]
 
         continued = int(games.expect(2, r"Turn (\d+)")[1])
