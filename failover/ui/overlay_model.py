@@ -18,7 +18,6 @@ from failover.rooms import (
     MoveRejected,
     MovesDiscarded,
     OutOfSync,
-    PhaseChanged,
     Player,
     PlayerChanged,
     ReachChanged,
@@ -127,6 +126,8 @@ class OverlayModel:
         self._notices: deque[str] = deque(maxlen=NOTICES_MAX)
         """A deque is thread-safe, so the polling thread can append while the drawing thread pops."""
         self._host_name = game.host_name
+        self._replaced_host_name = ""
+        """The previous host, until a notice has reported the migration. `host_name` can change before that."""
         self._epoch: Epoch | None = None
         self._lost_host_name = ""
         """The player whose disconnection the notice about a migration has already reported."""
@@ -198,11 +199,17 @@ class OverlayModel:
         return tuple(actions)
 
     def _on_events(self, events: Sequence[object]) -> None:
-        for event in events:
+        # One poll can report the host's disconnection ahead of the migration that explains it.
+        for event in sorted(events, key=lambda each: not isinstance(each, HostChanged | HostMigrated)):
             if text := self._describe(event):
                 self.notify(text)
-        self._host_name = self._host_name or self._game.host_name
+        self._follow_host(self._game.host_name)  # no event names the host after a resume or a rejoin
         self._get_ready()  # a resumed room enters its lobby later
+
+    def _follow_host(self, name: str) -> None:
+        if name not in ("", self._host_name):
+            self._replaced_host_name = self._host_name
+            self._host_name = name
 
     def _describe(self, event: object) -> str:
         match event:
@@ -221,18 +228,19 @@ class OverlayModel:
             case MovesDiscarded():  # its own sentence names a file, which only a programmer can use
                 moves = {0: "Some moves were", 1: "1 move was"}.get(event.count, f"{event.count} moves were")
                 return f"You joined the game that continued without you. {moves} discarded."
-            case EventsMissed(is_link_slow=True) | PhaseChanged(phase="playing"):
+            case EventsMissed(is_link_slow=True):
                 return str(event)
         return str(event) if isinstance(event, _SHOWN_AS_THEY_ARE) else ""
 
     def _describe_migration(self, event: HostChanged | HostMigrated) -> str:
-        previous = self._host_name
-        self._host_name = event.name
+        self._follow_host(event.name)
+        previous = self._replaced_host_name
+        self._replaced_host_name = ""
         if event.cause == "founded":
             return ""
         failure = {"crashed": "crashed", "silent": "stopped responding"}.get(event.cause)
         own_name = self._game.player.name if isinstance(self._game, Room) else self._game.name
-        if failure is None or previous in ("", own_name, event.name):
+        if failure is None or previous in ("", own_name):
             return f"{event.name} is now the host." if failure else str(event)
         self._lost_host_name = previous
         return f"{previous} {failure}. {event.name} is now the host."

@@ -47,7 +47,7 @@ class _Notices:
 
     def update(self, new: list[str], now: float, capacity: int) -> None:
         queued = self._shown_at | dict.fromkeys(new, math.inf)
-        speed = 3 if len(queued) > capacity else 1
+        speed = 4 if len(queued) > capacity else 1
         self._shown_at = {
             text: shown_at
             for text, shown_at in list(queued.items())[-NOTICES_MAX:]
@@ -186,19 +186,25 @@ class OverlayView(Screen):
         width, height = size
         style = self._style(size)
         margin = MARGIN * style.scale
+
+        def place(card: Card, x: float, distance: float) -> Card:
+            """Put a card at a distance from the corner's edge of the window."""
+            return card.moved_to(
+                x, distance if self._corner.startswith("top") else height - distance - card.rect.height
+            )
+
         badge = self._badge(style)
-        badge = badge.moved_to(
-            margin if self._corner.endswith("left") else width - margin - badge.rect.width,
-            margin if self._corner.startswith("top") else height - margin - badge.rect.height,
+        badge = place(
+            badge, margin if self._corner.endswith("left") else width - margin - badge.rect.width, margin
         )
         notices = []
-        y = margin
+        distance = margin
         for text in self._notices.visible:
             notice = self._notice(style, text, min(DIALOG_WIDTH + 60, width / style.scale - 2 * MARGIN))
-            if self._corner.startswith("top") and notice.rect.width / 2 + badge.rect.width + margin > width / 2:
-                y = max(y, badge.rect.y + badge.rect.height + margin / 2)
-            notices.append(notice.moved_to((width - notice.rect.width) / 2, y))
-            y += notice.rect.height + margin / 2
+            if notice.rect.width / 2 + badge.rect.width + margin > width / 2:
+                distance = max(distance, badge.rect.height + 1.5 * margin)
+            notices.append(place(notice, (width - notice.rect.width) / 2, distance))
+            distance += notice.rect.height + margin / 2
         self.dialog = self._dialog(size)
         return (badge, self.dialog, *notices) if self.dialog else (badge, *notices)
 
@@ -214,7 +220,8 @@ class OverlayView(Screen):
         if not state.lobby_text:
             return None
         card = self._centered(self._rematch, size)  # leaves the middle of the window to the game's result
-        return card.moved_to(card.rect.x, size[1] - card.rect.height - 48 * self._style(size).scale)
+        room_below = 48 if self._corner.startswith("top") else 88  # for the badge and a notice
+        return card.moved_to(card.rect.x, size[1] - card.rect.height - room_below * self._style(size).scale)
 
     def _badge(self, style: Style) -> Card:
         state = self._state

@@ -106,6 +106,7 @@ class Overlay:
     Args:
         game: The open room or `Hosting`.
         corner: Where the code and the host appear: "topleft", "topright", "bottomleft" or "bottomright".
+            Notices appear in the middle of the same edge, at the top or the bottom.
         key: The key that lists the players, and that lets the keyboard answer a dialog.
         lobby: Pass False if the game has its own lobby. With "auto", the player is ready at once, and the lobby
             appears only if the first match has to wait.

@@ -157,6 +157,7 @@ class Overlay:
         game: The open room or `Hosting`.
         window: The game's window.
         corner: Where the code and the host appear: "topleft", "topright", "bottomleft" or "bottomright".
+            Notices appear in the middle of the same edge, at the top or the bottom.
         key: The key that lists the players, and that lets the keyboard answer a dialog.
         lobby: Pass False if the game has its own lobby. With "auto", the player is ready at once, and the lobby
             appears only if the first match has to wait.
@@ -247,7 +248,9 @@ class _Hook:
 def _key_name(symbol: int) -> str:
     if symbol in (keys.ENTER, keys.NUM_ENTER):
         return "return"
-    return "tab" if symbol == 0xFE20 else keys.symbol_string(symbol).lstrip("_").lower()  # X11's Shift+Tab
+    if sys.platform == "linux" and symbol == keys.user_key(23):  # pyglet knows Shift+Tab only by its X11 keycode
+        return "tab"
+    return keys.symbol_string(symbol).lstrip("_").lower()
 
 
 class _Toolkit:

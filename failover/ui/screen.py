@@ -69,7 +69,7 @@ class Screen:
 
     def _button_at(self, x: float, y: float) -> Button | None:
         for card in reversed(self.cards):
-            if card.rect.contains(x, y):
+            if card.targets and card.rect.contains(x, y):
                 hits = (button for rect, button in card.targets if rect.contains(x - card.rect.x, y - card.rect.y))
                 return next(hits, None)
         return None

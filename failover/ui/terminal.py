@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Any, overload
 
 from failover.hosting import Hosting
-from failover.rooms import GameTypes, Reply, Room, is_tryout
+from failover.rooms import GameTypes, PhaseChanged, Reply, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.start_model import StartModel
@@ -147,6 +147,9 @@ class Overlay:
             if not state.is_closed:
                 self._print_if_new("code", _describe_code(state))
             self._print_notices(state.host_name)
+            for event in events:
+                if event == PhaseChanged("playing"):  # in a window, the lobby disappears instead
+                    _write(str(event))
             self._print_if_new("prompt", _describe_prompt(state))
             if state.prompt is None or not state.prompt.is_urgent:
                 self._print_if_new("lobby", _describe_lobby(state))

@@ -29,6 +29,25 @@ async def test_a_crash_is_one_notice_and_the_game_still_gets_its_events(party):
     assert notes(model)["Ada"] == ("Disconnected",)
 
 
+async def test_the_right_player_is_named_after_a_rejoin_has_changed_the_host(party):
+    ada, ben, cyn, dev = await party.match(names=("Ada", "Ben", "Cyn", "Dev"))
+    model = OverlayModel(dev.room)
+    dev.turn_wifi_off()
+    await dev.until(lambda room: room.prompt and room.prompt.find("alone"))
+    await dev.room.continue_alone()
+    await dev.until(lambda room: room.is_host)
+    await ada.room.hand_over("Ben")
+    await cyn.room.send(Diary.write, "meanwhile")
+    dev.turn_wifi_on()
+    await dev.until(lambda room: room.host_name == "Ben")
+    await trio.sleep(5)
+    dev.seen()
+    model.take_notices()
+    await ben.crash()
+    await dev.until(lambda room: not room.players[1].is_connected)
+    assert model.take_notices() == [f"Ben stopped responding. {dev.room.host_name} is now the host."]
+
+
 async def test_the_lobby_says_what_the_match_is_waiting_for(party):
     ada = await party.open(WatchedDiary, "Ada")
     model = OverlayModel(ada.room, bots=True)

@@ -82,6 +82,12 @@ def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
         games.expect(second, r"Tried: 0, 101\.")
 
 
+def next_host(games, number):
+    games.type(number, "/players")
+    rows = dict(games.expect(number, r"^(Ada|Ben|Cyn): (.*)").groups() for _ in NAMES)
+    return next((name for name, details in rows.items() if "next host" in details), None)
+
+
 def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tmp_path, monkeypatch):
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     script = tmp_path / "game.py"
@@ -94,6 +100,8 @@ def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tm
             code = program.next_line(r"^Code: (\S+)")[1]
         games.expect(1, "Ada.* host")
         games.expect(0, "Turn 3")
+        games.expect(1, "Cyn joined", anywhere=True)
+        wait_for(lambda: next_host(games, 1) == next_host(games, 2) == "Cyn", "Cyn to get a vote")
         assert kill_host(games, observer) == [1, 2]
 
         continued = int(games.expect(2, r"Turn (\d+)")[1])

@@ -6,6 +6,7 @@ import re
 import shlex
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 import psutil
@@ -57,8 +58,8 @@ class WindowPlayer(ScreensWindow):
     def play_on_blindly(self) -> None:
         """Press the keys that could answer a dialog, and check that all of them reach the game."""
         seen = len(self.process.output)
-        self.keys("Tab", "Return", "Down", "Return", "1", "a", "c", "Escape")
-        keys = ["tab", "return", "down", "return", "1", "a", "c", "escape"]
+        self.keys("Tab", "Return", "Down", "Return", "1", "a", "c", "w")
+        keys = ["tab", "return", "down", "return", "1", "a", "c", "w"]
         self.wait(lambda: re.findall(r"key (\w+)", self.process.output[seen:]) == keys, "the game's keys")
 
     def choose(self, name: str, label: str) -> None:
@@ -191,9 +192,10 @@ class TerminalPlayer(Window):
 
     def crash(self) -> None:
         if self.process.poll() is None:
-            for each in psutil.Process(self.process.pid).children(recursive=True):
-                if each.parent() is not None and each.parent().name() == "script":
-                    each.kill()
+            with suppress(psutil.NoSuchProcess):
+                for script in psutil.Process(self.process.pid).children():
+                    for game in script.children():
+                        game.kill()
         self.kill()
 
 
