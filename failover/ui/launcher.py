@@ -46,6 +46,11 @@ class Launcher:
             return re.sub(r"[-_]", " ", self._game.rpartition(".")[2]).title()
         return re.sub(r"(?<=[a-z])(?=[A-Z])", " ", self._game.__name__)
 
+    @property
+    def has_server(self) -> bool:
+        """Whether the library runs the game's server script."""
+        return self._options.get("server") is not None
+
     def list_saved(self) -> list[SavedRoom]:
         """Return the games that this computer can resume, newest first."""
         if isinstance(self._game, str):

@@ -22,7 +22,6 @@ from failover.rooms import (
     PlayerChanged,
     ReachChanged,
     Reply,
-    Resumed,
     Room,
     RulesFailed,
     SeatMoved,
@@ -33,16 +32,10 @@ from failover.rooms import (
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
+_FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
+"""A host also seems silent to a player whose own computer was frozen or offline."""
 _SHOWN_AS_THEY_ARE = (
-    MoveRejected
-    | OutOfSync
-    | PlayerChanged
-    | ReachChanged
-    | Resumed
-    | RulesFailed
-    | SeatMoved
-    | SeatRequested
-    | SplitEnded
+    MoveRejected | OutOfSync | PlayerChanged | ReachChanged | RulesFailed | SeatMoved | SeatRequested | SplitEnded
 )
 
 
@@ -55,7 +48,7 @@ class PlayerRow:
     name: str
     """The player's name."""
     notes: tuple[str, ...]
-    """Short labels, such as "You", "Host", "Next host", "Bot" and "Disconnected"."""
+    """Short labels, such as "You", "Host", "Next host", "Owner", "Bot" and "Disconnected"."""
     is_connected: bool
     """Whether the player is reachable."""
     is_ready: bool
@@ -131,6 +124,8 @@ class OverlayModel:
         self._epoch: Epoch | None = None
         self._lost_host_name = ""
         """The player whose disconnection the notice about a migration has already reported."""
+        self._host_departure = ""
+        """The notice about a host's disconnection, while it waits for the migration that explains it."""
         self._get_ready()
         game.add_listener(self._on_events)
 
@@ -199,8 +194,7 @@ class OverlayModel:
         return tuple(actions)
 
     def _on_events(self, events: Sequence[object]) -> None:
-        # One poll can report the host's disconnection ahead of the migration that explains it.
-        for event in sorted(events, key=lambda each: not isinstance(each, HostChanged | HostMigrated)):
+        for event in events:
             if text := self._describe(event):
                 self.notify(text)
         self._follow_host(self._game.host_name)  # no event names the host after a resume or a rejoin
@@ -220,6 +214,11 @@ class OverlayModel:
                 return self._describe_migration(event)
             case HostMigrated():
                 return self._describe_migration(event)
+            case PlayerChanged("disconnected", self._host_name | self._replaced_host_name):
+                self._host_departure = str(event)
+                return ""
+            case PlayerChanged("reconnected", self._host_name):
+                self._host_departure = ""
             case PlayerChanged(name=self._lost_host_name):
                 self._lost_host_name = ""
                 return "" if event.change == "disconnected" else str(event)
@@ -236,14 +235,17 @@ class OverlayModel:
         self._follow_host(event.name)
         previous = self._replaced_host_name
         self._replaced_host_name = ""
-        if event.cause == "founded":
-            return ""
-        failure = {"crashed": "crashed", "silent": "stopped responding"}.get(event.cause)
+        departure = self._host_departure
+        self._host_departure = ""
         own_name = self._game.player.name if isinstance(self._game, Room) else self._game.name
-        if failure is None or previous in ("", own_name):
-            return f"{event.name} is now the host." if failure else str(event)
-        self._lost_host_name = previous
-        return f"{previous} {failure}. {event.name} is now the host."
+        if event.cause == "founded":
+            return departure
+        if event.cause not in _FAILURES:
+            return f"{departure} {event}".strip()
+        if previous in ("", own_name):
+            return f"{event.name} is now the host."
+        self._lost_host_name = "" if departure else previous
+        return f"{_FAILURES[event.cause].format(previous)} {event.name} is now the host."
 
 
 def _awaited(room: Room[Any, Any, Any]) -> list[Player]:
@@ -273,6 +275,8 @@ def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
         player_id = fingerprint(MemberId(player.id))
         row = computers.pop(player_id, None) or _row_without_computer(player, player_id)
         kick = partial(room.kick, player) if room.is_owner and player_id != own_id else None
+        if player.is_owner:
+            row = replace(row, notes=(*row.notes, "Owner"))
         rows.append(replace(row, is_ready=not is_playing and (player.is_ready or player.is_bot), kick=kick))
     for row in computers.values():
         if row.name in room.spectators:
@@ -288,7 +292,9 @@ def _hosting_rows(hosting: Hosting) -> tuple[PlayerRow, ...]:
     rows = []
     for computer in computers:
         row = _computer_row(computer, hosting.player_id, next_host_name)
-        if owner_id == hosting.player_id != row.id:
+        if row.id == owner_id:
+            row = replace(row, notes=(*row.notes, "Owner"))
+        elif owner_id == hosting.player_id:
             row = replace(row, kick=partial(hosting.kick, row.id))
         rows.append(row)
     return tuple(rows)

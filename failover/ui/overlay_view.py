@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from dataclasses import replace
 from functools import partial
 from typing import Any, Literal, get_args
 
@@ -28,7 +27,6 @@ PLAYERS_REFRESH_S = 0.3
 """Listing four players takes about 1 ms, so doing that more often would use up a frame's budget of 0.3 ms."""
 REPLY_S = 0.05
 """How soon the effect of a button is looked up."""
-CLICK_DELAY_S = 0.7
 NOTICE_S = 4.0
 READING_S_PER_CHARACTER = 0.05
 NOTICES_MAX = 12
@@ -71,14 +69,12 @@ class OverlayView(Screen):
         self._corner = corner
         self._key = key
         self._state = model.state(with_players=False)
-        self._now = -math.inf
         self._refresh_at = -math.inf
         self._laid_out: object = None
         """Everything on which `cards` depended when they were built."""
         self._notices = _Notices()
         self._is_open = False
         """Whether the player has pressed the overlay's key, which shows the players and takes the keyboard."""
-        self._clickable_at = -math.inf
         self._kicking = ""
         """The ID of the player whose kick is waiting for a confirmation."""
         self._page = 0
@@ -92,13 +88,12 @@ class OverlayView(Screen):
 
     def update(self, size: Size, now: float) -> None:
         """Bring `cards` up to date. It remains the same object while nothing changes."""
-        self._now = now
+        self._count_frame(now)
         if now >= self._refresh_at:
             self._refresh_state()
             self._refresh_at = now + (PLAYERS_REFRESH_S if self._state.players else REFRESH_S)
-        choices_work = now >= self._clickable_at
         selection = (self._hovered, self._selected, self._kicking, self._page, self._is_open)
-        inputs = (self._state, self._notices.visible, selection, choices_work, size)
+        inputs = (self._state, self._notices.visible, selection, self._delay_s > 0, size)
         if inputs != self._laid_out:
             self._laid_out = inputs
             self.cards = self._lay_out(size)
@@ -117,12 +112,6 @@ class OverlayView(Screen):
         """Forget the keys that are down, because the window has lost the focus."""
         self._held.clear()
 
-    def on_press(self, x: float, y: float, mouse_button: int) -> bool:
-        """See `Screen`."""
-        if self._now < self._clickable_at:
-            self._clickable_at = self._now + CLICK_DELAY_S
-        return super().on_press(x, y, mouse_button)
-
     def _take_key(self, key: str, is_shifted: bool) -> bool:
         if key == self._key or (key == "escape" and self._is_open):
             self._toggle()
@@ -138,12 +127,13 @@ class OverlayView(Screen):
 
     def _activate(self, button: Button) -> None:
         super()._activate(button)
-        self._refresh_at = min(self._refresh_at, self._now + REPLY_S)
+        self._refresh_at = min(self._refresh_at, self._frame_at + REPLY_S)
 
     def _toggle(self) -> None:
         self._is_open = not self._is_open
         self._refresh_at = -math.inf
-        self._clickable_at = self._now + CLICK_DELAY_S
+        if self._state.prompt is not None and not self._state.prompt.is_urgent:  # its choices are about to appear
+            self._delay_clicks()
         self._kicking = ""
         self._selected = ""
         if self._is_open and self._state.lobby_actions and self._state.prompt is None:
@@ -157,12 +147,12 @@ class OverlayView(Screen):
         has_match_started = bool(before.lobby_text and not state.lobby_text)
         has_new_question = _question(state.prompt) != _question(before.prompt)
         if (has_new_question and state.prompt is not None) or state.lobby_actions != before.lobby_actions:
-            self._clickable_at = self._now + CLICK_DELAY_S
+            self._delay_clicks()
         if has_new_question:
             self._pressed = dict.fromkeys(self._pressed, "")
         if self._is_open and (has_new_question or has_match_started):
             self._toggle()
-        self._notices.update(self._model.take_notices(), self._now, capacity=1 if self.dialog else 3)
+        self._notices.update(self._model.take_notices(), self._frame_at, capacity=1 if self.dialog else 3)
 
     def _copy(self, text: str, what: str) -> None:
         self._toolkit.copy(text)
@@ -171,7 +161,7 @@ class OverlayView(Screen):
     def _ask_to_kick(self, player_id: str) -> None:
         self._kicking = player_id
         self._selected = ""
-        self._clickable_at = self._now + CLICK_DELAY_S
+        self._delay_clicks()
 
     def _kick(self, kick: Callable[[], object]) -> None:
         self._kicking = ""
@@ -227,6 +217,8 @@ class OverlayView(Screen):
         state = self._state
         theme = style.theme
         host = f"Host: {style.shorten(state.host_name, 110, SMALL_SIZE)}" if state.host_name else "No host"
+        if state.is_closed:
+            host = "Disconnected"
         code = "" if state.is_closed else state.code
         key = self._key.upper()
         code_width = style.width_of(code, SMALL_SIZE, is_bold=True) + 10 if code else 0
@@ -270,17 +262,6 @@ class OverlayView(Screen):
         if prompt.choices or self._state.is_closed:
             self._append_key_hint(card)
         return card.finish(border=theme.warning)
-
-    def _append_choices(self, card: CardBuilder, prompt: Prompt[Any]) -> None:
-        for choice in prompt.choices:
-            card.y += GAP / 2
-            card.append_buttons([self._guarded(Button(choice.name, choice.label, choice.choose))])
-            if choice.loss:
-                card.y -= GAP / 2
-                card.append_paragraph(choice.loss, card.style.theme.warning, SMALL_SIZE)
-
-    def _guarded(self, button: Button) -> Button:
-        return replace(button, is_enabled=self._now >= self._clickable_at)
 
     def _append_key_hint(self, card: CardBuilder) -> None:
         key = self._key.upper()

@@ -346,7 +346,7 @@ class _Toolkit:
                 top - item.baseline,
                 font_name=self._families[0],
                 font_size=item.size * POINTS_PER_PIXEL,
-                weight="bold" if item.is_bold else "normal",
+                weight=self._weight(item.is_bold),
                 color=item.color,
                 dpi=96,
                 batch=self._batch,
@@ -363,8 +363,12 @@ class _Toolkit:
         glyphs, positions = self._font(size, is_bold).get_glyphs(text)
         return float(sum(each.advance for each in glyphs) + sum(each.x_advance for each in positions))
 
+    def _weight(self, is_bold: bool) -> str:
+        """A font file has one weight, and pyglet would replace the whole font to get another."""
+        return "bold" if is_bold and not self._theme.has_font_file else "normal"
+
     def _load_font(self, size: int, is_bold: bool) -> Any:
-        weight = "bold" if is_bold else "normal"
+        weight = self._weight(is_bold)
         # Windows and macOS find fallback fonts by themselves.
         families = self._families[:1] if sys.platform in ("win32", "darwin") else self._families
         font, *fallbacks = (pyglet.font.load(each, size * POINTS_PER_PIXEL, weight, dpi=96) for each in families)

@@ -2,14 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Protocol
+from typing import Any, Protocol
 
-from failover.ui.layout import Button, Card, Style
+from failover import Prompt
+from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Style
 from failover.ui.theme import Theme
 
 MARGIN = 10
+CLICK_DELAY_S = 0.7
+FRAME_MAX_S = 0.1
+"""A longer frame counts as this long toward the delay, because the clicks made during it are still queued."""
 Size = tuple[int, int]
 
 
@@ -40,6 +45,9 @@ class Screen:
         self._selected = ""
         self._pressed: dict[int, str] = {}
         """Each mouse button whose press this screen has taken, with the name of the target under it."""
+        self._delay_s = 0.0
+        """How much longer the guarded buttons ignore the mouse. Each click meanwhile restarts the delay."""
+        self._frame_at = -math.inf
 
     def on_move(self, x: float, y: float) -> None:
         """Handle a movement of the pointer."""
@@ -48,6 +56,8 @@ class Screen:
 
     def on_press(self, x: float, y: float, mouse_button: int) -> bool:
         """Handle a press of a mouse button, where 1 is the left one. Return whether this screen takes it."""
+        if self._delay_s > 0:
+            self._delay_s = CLICK_DELAY_S
         button = self._button_at(x, y)
         self._pressed.pop(mouse_button, None)
         if button is None and not any(card.takes_clicks and card.rect.contains(x, y) for card in self.cards):
@@ -59,13 +69,31 @@ class Screen:
         """Complete a click that began on the same button. Return whether this screen took the press."""
         pressed = self._pressed.pop(mouse_button, None)
         button = self._button_at(x, y)
-        if button is not None and button.name == pressed:
+        if button is not None and button.name == pressed and button.is_enabled:
             self._activate(button)
         return pressed is not None
 
     def _activate(self, button: Button) -> None:
-        if button.is_enabled:
-            button.run()
+        button.run()
+
+    def _count_frame(self, now: float) -> None:
+        self._delay_s -= min(now - self._frame_at, FRAME_MAX_S)
+        self._frame_at = now
+
+    def _delay_clicks(self) -> None:
+        """Call this when a guarded button appears, possibly under a pointer that is clicking on something else."""
+        self._delay_s = CLICK_DELAY_S
+
+    def _guarded(self, button: Button) -> Button:
+        return replace(button, is_enabled=self._delay_s <= 0)
+
+    def _append_choices(self, card: CardBuilder, prompt: Prompt[Any]) -> None:
+        for choice in prompt.choices:
+            card.y += GAP / 2
+            card.append_buttons([self._guarded(Button(choice.name, choice.label, choice.choose))])
+            if choice.loss:
+                card.y -= GAP / 2
+                card.append_paragraph(choice.loss, card.style.theme.warning, SMALL_SIZE)
 
     def _button_at(self, x: float, y: float) -> Button | None:
         for card in reversed(self.cards):

@@ -6,8 +6,8 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import Literal
 
-from failover import BadSettings, FailoverError, Unreachable, UsageError
-from failover.rooms import SavedRoom
+from failover import BadSettings, FailoverError, Prompt, Unreachable, UsageError
+from failover.rooms import Reply, SavedRoom
 from failover.ui.launcher import Launcher, OpenGame, Target
 
 NAME_BYTES_MAX = 64
@@ -31,6 +31,8 @@ class StartModel:
         """The games that the player can continue, newest first."""
         self.progress: str = ""
         """What the screen is waiting for, such as "Connecting", or "" if no game is being opened."""
+        self.prompt: Prompt[Reply[None]] | None = None
+        """Why a game with a server script has no server yet, with any choices. Show it in place of the fields."""
         self.error: str = ""
         """A sentence on why the last attempt has failed, or ""."""
         self.place: Place = "name"
@@ -59,24 +61,30 @@ class StartModel:
         opening = self._opening
         self._opening = None
         self.progress = ""
+        self.prompt = None
         if opening is not None and not opening.cancel() and opening.exception() is None:
             opening.result().close()
 
     def poll(self) -> OpenGame | None:
-        """Return the game once it is open. A failure sets `error`, unless it is a bug in the program."""
+        """Return the game once it is open and has any server. A failure sets `error`, but a bug is raised."""
         opening = self._opening
         if opening is None or not opening.done():
             return None
-        self._opening = None
-        self.progress = ""
         try:
-            return opening.result()
+            game = opening.result()
         except FailoverError as error:
             if type(error) in (UsageError, BadSettings):
                 raise
             self._fail(self.place, self._explain(error))
             self.saved = self._launcher.list_saved()
             return None
+        prompt = game.prompt if self._launcher.has_server else None
+        if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
+            self.prompt = prompt
+            return None
+        self._opening = None
+        self.cancel()
+        return game
 
     def check_name(self) -> bool:
         """Return whether `name` can be used. If not, set `error`."""

@@ -5,7 +5,9 @@ from __future__ import annotations
 import re
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
+from failover import Prompt
 from failover.rooms import SavedRoom
 from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
@@ -31,12 +33,21 @@ class StartView(Screen):
         """Whether the next edit replaces the whole field."""
         self._dots = ""
         self._size = (0, 0)
+        self._choices: object = None
         self._select_field("code" if model.name else "name")
 
     def update(self, size: Size, now: float) -> None:
         """Lay out `cards` for this frame."""
         self._dots = "." * (1 + int(3 * now) % 3)
-        card = self._centered(self._build, size)
+        self._count_frame(now)
+        prompt = self._model.prompt
+        choices = prompt and prompt.choices
+        if choices != self._choices:
+            self._choices = choices
+            self._size = (0, 0)
+            self._select_field("" if prompt else "code")
+            self._delay_clicks()
+        card = self._centered(partial(self._build_prompt, prompt) if prompt else self._build, size)
         if self.cards and size == self._size:  # a message must not move the buttons above it
             card = card.moved_to(card.rect.x, min(self.cards[0].rect.y, size[1] - card.rect.height - MARGIN / 2))
         self._size = size
@@ -80,9 +91,10 @@ class StartView(Screen):
 
     def _submit(self) -> None:
         buttons = self._buttons(self.cards[0]) if self.cards else {}
+        button = buttons.get("join" if self._selected == "code" else self._selected)
         if self._selected == "name":
             self._select_field("code")
-        elif button := buttons.get("join" if self._selected == "code" else self._selected):
+        elif button and (button.is_enabled or self._model.prompt):  # a prompt delays only the mouse
             self._activate(button)
 
     def _select_field(self, name: str) -> None:
@@ -115,6 +127,15 @@ class StartView(Screen):
 
     def _turn_page(self) -> None:
         self._page += 1
+
+    def _build_prompt(self, prompt: Prompt[Any], style: Style) -> Card:
+        card = CardBuilder(style, WIDTH, padding=24)
+        card.append_heading(self._title, style.theme.text, size=26)
+        card.append_paragraph(prompt.text, style.theme.text)
+        self._append_choices(card, prompt)
+        card.y += GAP
+        card.append_buttons([self._guarded(Button("back", "Back", self._model.cancel))])
+        return card.finish(border=style.theme.warning)
 
     def _build(self, style: Style) -> Card:
         model = self._model

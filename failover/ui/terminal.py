@@ -12,8 +12,9 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, overload
 
+from failover import Prompt
 from failover.hosting import Hosting
-from failover.rooms import GameTypes, PhaseChanged, Reply, Room, is_tryout
+from failover.rooms import GameTypes, PhaseChanged, Reply, Resumed, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.start_model import StartModel
@@ -79,10 +80,28 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
     _write(f"{model.progress}...")
     try:
         while (opened := model.poll()) is None and model.progress:
+            if model.prompt is not None:
+                return _wait_for_server(model)
             time.sleep(POLL_S)
     except KeyboardInterrupt:
         model.cancel()
         return None
+    return opened
+
+
+def _wait_for_server(model: StartModel) -> OpenGame:
+    lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
+    _keyboard.send_lines_to(lines.put)
+    printed = ""
+    while (opened := model.poll()) is None:
+        text = _describe_prompt(model.prompt)
+        if _without_countdown(text) != printed:
+            printed = _without_countdown(text)
+            _write(text)
+        line = None if lines.empty() else lines.get()
+        if line and model.prompt and (choice := model.prompt.find(line.lower().removeprefix("/"))):
+            choice.choose()
+        time.sleep(POLL_S)
     return opened
 
 
@@ -148,9 +167,9 @@ class Overlay:
                 self._print_if_new("code", _describe_code(state))
             self._print_notices(state.host_name)
             for event in events:
-                if event == PhaseChanged("playing"):  # in a window, the lobby disappears instead
+                if event in (PhaseChanged("playing"), Resumed()):  # in a window, the dialog disappears instead
                     _write(str(event))
-            self._print_if_new("prompt", _describe_prompt(state))
+            self._print_if_new("prompt", _describe_prompt(state.prompt))
             if state.prompt is None or not state.prompt.is_urgent:
                 self._print_if_new("lobby", _describe_lobby(state))
                 self._print_if_new("actions", " ".join(_HINTS[each.name] for each in state.lobby_actions))
@@ -169,10 +188,9 @@ class Overlay:
             _write(notice)
 
     def _print_if_new(self, part: str, text: str) -> None:
-        without_countdown = re.sub(r"within \d+ s", "", text)
-        if text and without_countdown != self._printed.get(part):
+        if text and _without_countdown(text) != self._printed.get(part):
             _write(text)
-        self._printed[part] = without_countdown
+        self._printed[part] = _without_countdown(text)
 
     def _wake_reader(self) -> None:
         changed = self._changed
@@ -233,11 +251,15 @@ def _describe_code(state: OverlayState) -> str:
     return invitation and f"Code: {invitation}"
 
 
-def _describe_prompt(state: OverlayState) -> str:
-    if state.prompt is None:
+def _without_countdown(text: str) -> str:
+    return re.sub(r"within \d+ s", "", text)
+
+
+def _describe_prompt(prompt: Prompt[Any] | None) -> str:
+    if prompt is None:
         return ""
-    choices = [f"  Type /{each.name}: {each}" for each in state.prompt.choices]
-    return "\n".join([state.prompt.text, *choices])
+    choices = [f"  Type /{each.name}: {each}" for each in prompt.choices]
+    return "\n".join([prompt.text, *choices])
 
 
 def _describe_lobby(state: OverlayState) -> str:

@@ -22,7 +22,7 @@ async def test_a_migration_is_one_notice_even_if_an_outage_repeats_its_event(are
     guest.laptop.turn_wifi_on()
     await until(lambda: [each.name for each in guest.seen(HostChanged)].count(host.hosting.name) > 1, 20)
     notices = [each for each in models[guest].take_notices() if "host" in each or "Ada" in each]
-    assert notices == [f"Ada stopped responding. {host.hosting.name} is now the host."]
+    assert notices == [f"Lost contact with Ada. {host.hosting.name} is now the host."]
 
 
 async def test_the_owner_kicks_the_right_one_of_two_namesakes(arena, tmp_path, monkeypatch):

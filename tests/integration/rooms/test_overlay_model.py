@@ -24,7 +24,7 @@ async def test_a_crash_is_one_notice_and_the_game_still_gets_its_events(party):
     model = OverlayModel(ben.room)
     await ada.crash()
     await ben.until(lambda room: ben.seen(HostMigrated) and not room.players[0].is_connected)
-    assert model.take_notices() == [f"Ada stopped responding. {ben.room.host_name} is now the host."]
+    assert model.take_notices() == [f"Lost contact with Ada. {ben.room.host_name} is now the host."]
     assert ben.seen(PlayerChanged)[-1] == PlayerChanged("disconnected", "Ada", 0)
     assert notes(model)["Ada"] == ("Disconnected",)
 
@@ -45,7 +45,17 @@ async def test_the_right_player_is_named_after_a_rejoin_has_changed_the_host(par
     model.take_notices()
     await ben.crash()
     await dev.until(lambda room: not room.players[1].is_connected)
-    assert model.take_notices() == [f"Ben stopped responding. {dev.room.host_name} is now the host."]
+    assert model.take_notices() == [f"Lost contact with Ben. {dev.room.host_name} is now the host."]
+
+
+async def test_continuing_alone_is_one_notice(party):
+    ada, ben = await party.match(names=("Ada", "Ben"))
+    model = OverlayModel(ben.room)
+    await ada.crash()
+    await ben.until(lambda room: room.prompt and room.prompt.find("alone"))
+    await ben.room.continue_alone()
+    await ben.until(lambda room: room.is_host and not room.players[0].is_connected)
+    assert model.take_notices() == ["Lost contact with Ada. Ben is now the host."]
 
 
 async def test_the_lobby_says_what_the_match_is_waiting_for(party):
@@ -92,7 +102,7 @@ async def test_only_the_owner_can_kick_and_that_includes_bots_and_spectators(par
     kicked = OverlayModel(cyn.room)
     rows = model.state().players
     assert [(row.name, row.notes[-1:]) for row in rows if row.name != "Ben"] == [
-        ("Ada", ("Host",)),
+        ("Ada", ("Owner",)),
         ("Bot", ("Bot",)),
         ("Cyn", ("Watching",)),
     ]

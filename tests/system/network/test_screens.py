@@ -84,7 +84,7 @@ def test_players_join_lose_the_host_split_kick_and_resume(
         cyn.shows("You lose any moves that only the missing players have")
         cyn.play_on_blindly()
         cyn.choose("alone", "Continue alone")
-        cyn.has_shown("The game has resumed")
+        cyn.shows("Host: Cyn|The game has resumed")
         cyn.add()
         all_report("count", 3, cyn)
         ada.add()

@@ -36,8 +36,9 @@ class Window:
         return notices
 
     def wait(self, seconds):
-        self.now += seconds
-        self.view.update(self.size, self.now)
+        for _ in range(1 + round(20 * seconds)):
+            self.now += seconds / (1 + round(20 * seconds))
+            self.view.update(self.size, self.now)
 
     def show(self, **changes):
         self.shown = replace(self.shown, **changes)
@@ -86,7 +87,6 @@ def test_the_games_keys_never_make_a_choice(window):
     assert window.press(*keys) == keys
     assert window.press("f2", "return", "space", "down", "return") == ["return", "space", "down", "return"]
     assert window.done == []
-    window.wait(1)
     assert window.press("tab", "tab", "return") == []
     assert window.done == ["alone"]
 
@@ -121,6 +121,20 @@ def test_a_player_who_keeps_clicking_makes_no_choice_until_after_a_rest(window):
     assert window.done == []
     window.wait(1)
     click(window.view, "alone")
+    assert window.done == ["alone"]
+
+
+def test_a_click_that_was_queued_during_a_stall_makes_no_choice(window):
+    window.ask("alone")
+    click(window.view, "alone")
+    window.view.update(window.size, window.now + 3)
+    click(window.view, "alone")
+    assert window.done == []
+
+
+def test_the_keyboard_needs_no_delay(window):
+    window.ask("alone")
+    window.press("f2", "tab", "return")
     assert window.done == ["alone"]
 
 

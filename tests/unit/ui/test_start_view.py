@@ -2,10 +2,11 @@
 
 from concurrent.futures import Future
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
-from failover import BadTicket, Unreachable, UsageError
+from failover import BadTicket, Choice, Prompt, Unreachable, UsageError
 from failover.rooms import SavedRoom
 from failover.ui import StartModel, Theme
 from failover.ui.start_view import StartView
@@ -16,6 +17,8 @@ SIZE = (640, 480)
 
 class Window:
     """A start screen whose launcher is this object."""
+
+    has_server = False
 
     def __init__(self, name="", saved=()):
         self.name = name
@@ -124,6 +127,25 @@ def test_an_attempt_can_be_canceled():
     window.click("cancel")
     assert window.opening.cancelled()
     assert "Connecting" not in text_of(window.view)
+
+
+@pytest.mark.parametrize("answer", ["alone", "back"])
+def test_a_game_with_a_server_script_waits_for_its_server_with_the_prompt(answer):
+    window = Window(saved=["Cyn"])
+    window.has_server = True
+    game = Mock()
+    alone = Choice("alone", "Continue alone", "You lose moves.", 0, lambda _: setattr(game, "prompt", None))
+    game.prompt = Prompt("Waiting for Ben.", (alone,), None, is_urgent=True)
+    window.click("saved 0")
+    window.opening.set_result(game)
+    assert window.draw() is None
+    assert text_of(window.view) == "Bids Waiting for Ben. Continue alone You lose moves. Back"
+    window.view.on_key("return")
+    assert window.draw() is None
+    window.view.on_key("tab" if answer == "alone" else "shift+tab")
+    window.view.on_key("return")
+    assert window.draw() is (game if answer == "alone" else None)
+    assert game.close.called == (answer == "back")
 
 
 def test_any_saved_game_opens_with_one_click_even_without_a_name():
