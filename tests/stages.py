@@ -96,6 +96,7 @@ LONG: Tier = (
     (("pytest", "-m", "long", *VIRTUAL_TIME_FOLDERS, *RESUMABLE, "--timeout=3600"),),
     (("pytest", "-m", "long", "tests/system", *RESUMABLE),),
     (("tests.tools.newest", "--unlocked"),),
+    (("tests.tools.toolkits",),),
 )
 # The simulators are left out: their planted bugs reach branches that correct code never takes.
 COVERAGE: Tier = (

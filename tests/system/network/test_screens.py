@@ -1,16 +1,18 @@
 """A whole evening on three computers, played only through the ready-made screens of each front end."""
 
-import subprocess
+import os
 import sys
-import sysconfig
 from contextlib import ExitStack, closing
 
 import pytest
 
 from tests.system.network.support.screen_players import open_player
 from tests.system.ui.support.screen import NO_RASTERIZING, Display
+from tests.tools import toolkits
 
 NAMES = ("Ada", "Ben", "Cyn")
+PYTHON = os.environ.get(toolkits.VARIABLE, sys.executable)
+FRONT_ENDS = ("pygame", "arcade") if toolkits.VARIABLE in os.environ else ("pygame", "pyglet", "terminal")
 
 
 @pytest.fixture
@@ -21,40 +23,19 @@ def display(monkeypatch):
         yield display
 
 
-def python_with(package, folder):
-    """Return a Python with a package that conflicts with those of the tests, and which hides them."""
-    subprocess.run([sys.executable, "-m", "venv", "--without-pip", folder], check=True)
-    python = folder / "bin" / "python"
-    subprocess.run([sys.executable, "-m", "pip", "--python", python, "install", "-q", package], check=True)
-    (site,) = folder.glob("lib/*/site-packages")
-    (site / "inherited.pth").write_text(sysconfig.get_path("purelib"))
-    return str(python)
-
-
 def all_report(name, value, *players):
     for player in players:
         player.wait(lambda player=player: player.reported(name) == str(value), f"{name} {value}")
 
 
-@pytest.mark.parametrize(
-    ("front_end", "package"),
-    [
-        ("pygame", ""),
-        ("pyglet", ""),
-        ("terminal", ""),
-        *(pytest.param(each, each, marks=pytest.mark.long) for each in ("pygame", "arcade")),
-    ],
-)
-def test_players_join_lose_the_host_split_kick_and_resume(
-    lan, display, tmp_path, relaxed_timing, front_end, package
-):
-    python = python_with(package, tmp_path / "venv") if package else sys.executable
+@pytest.mark.parametrize("front_end", FRONT_ENDS)
+def test_players_join_lose_the_host_split_kick_and_resume(lan, display, tmp_path, relaxed_timing, front_end):
     players = {}
     with ExitStack() as stack:
 
         def start(name):
             within = lan.inside(NAMES.index(name))[:4]  # without real-time priority, which would starve X
-            players[name] = stack.enter_context(open_player(display, tmp_path / name, front_end, within, python))
+            players[name] = stack.enter_context(open_player(display, tmp_path / name, front_end, within, PYTHON))
             return players[name]
 
         code = start("Ada").host("Ada")

@@ -1,0 +1,34 @@
+"""`python -m tests.tools.toolkits` plays through the ready-made screens with plain pygame and with arcade.
+
+pygame conflicts with the tests' pygame-ce, and arcade with their pymunk, so the two get an environment of
+their own. The tests cannot install them, because they have no network.
+"""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+import sysconfig
+import tempfile
+from pathlib import Path
+
+from tests.support.paths import ROOT
+
+VARIABLE = "TEST_TOOLKITS_PYTHON"
+
+
+def main() -> int:
+    with tempfile.TemporaryDirectory() as folder:
+        python = Path(folder, "bin", "python")
+        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+        unlocked = {name: value for name, value in os.environ.items() if not name.endswith("_CONSTRAINT")}
+        subprocess.run([python, "-m", "pip", "install", "-q", "pygame", "arcade"], env=unlocked, check=True)
+        (site,) = Path(folder).glob("lib/*/site-packages")
+        (site / "inherited.pth").write_text(sysconfig.get_path("purelib"))  # for the library's dependencies
+        command = [sys.executable, "-m", "pytest", "tests/system/network/test_screens.py"]
+        return subprocess.run(command, cwd=ROOT, env=os.environ | {VARIABLE: str(python)}, check=False).returncode
+
+
+if __name__ == "__main__":
+    sys.exit(main())
