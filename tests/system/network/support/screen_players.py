@@ -174,8 +174,12 @@ class TerminalPlayer(Window):
     choose_last_by_keyboard = choose
 
     def kick_last(self, name: str) -> None:
-        self.type("/players\n")
-        self.answer(rf"{name}: .*ping \d+ ms, fitness \d+", f"/kick {name}")
+        def is_measured() -> bool:  # a player who has just returned has no fitness yet
+            self.type("/players\n")
+            return bool(re.search(rf"{name}: .*ping \d+ ms, fitness \d+", self.text))
+
+        self.wait(is_measured, f"{name}'s ping and fitness")
+        self.type(f"/kick {name}\n")
 
     def acknowledge_kick(self) -> None:
         self.process.wait(DEADLINE_S)
