@@ -30,13 +30,13 @@ def test_a_player_who_continues_first_answers_the_pause_before_the_client_connec
     def start(name):
         return ScreensWindow(display, tmp_path / name, tmp_path / "client.py")
 
-    with start("Ada") as ada, start("Ben") as ben:
-        ada.shows("Your name")
-        ben.shows("Your name")
-        ben.join("Ben", ada.host("Ada"))
-        ada.process.next_line("Survives: True")
-        ben.process.next_line("Survives: True")
-        ben.lose_power()
+    with start("Ada") as ada:
+        code = ada.host("Ada")
+        with start("Ben") as ben:
+            ben.join("Ben", code)
+            ada.process.next_line("Survives: True")
+            ben.process.next_line("Survives: True")
+            ben.lose_power()
     with start("Ada") as ada:
         ada.click("Ada with Ben")
         ada.shows("waiting for Ben")

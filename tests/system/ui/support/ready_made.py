@@ -97,6 +97,7 @@ class ScreensWindow(Window):
             return [each for each in self.lines if re.fullmatch(target, each.text) and each.is_clickable]
 
         line = self.wait(lambda: find()[index:], f"the button {target!r}")[0]
+        self.display.run("xdotool", "windowactivate", self.id)  # a window can have the focus and still be covered
         self.click_at(line.x, line.y)
 
     def enter_name(self, name: str) -> None:
