@@ -13,20 +13,11 @@ import pytest
 from failover.hosting.script.supervisor import WAIT_S
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
-from tests.system.network.support.namespaces import call_inside, inside, run
+from tests.system.network.support.namespaces import call_inside, inside
 from tests.system.network.support.relayed_cluster import RelayProcess
 from tests.system.support.script_game import ScriptGame, wait_until_gone, wait_until_hosting
 
 NAMES = ("Ada", "Ben", "Cyn")
-ONLY_REPLIES = """
-table inet firewall {
-    chain input {
-        type filter hook input priority filter; policy drop
-        iifname lo accept
-        ct state established,related accept
-    }
-}
-"""
 
 
 @pytest.fixture
@@ -71,8 +62,8 @@ def flood(player):
 
 
 def test_the_server_moves_behind_a_firewall_that_admits_only_replies(lan, game):
-    for namespace in lan.namespaces[1:]:
-        run(*inside(namespace), "nft", "-f", "-", text=ONLY_REPLIES)
+    for number in (1, 2):
+        lan.set_firewall(number, admits_udp=False)
     ada, ben, cyn = gather(game, lan.namespaces)
     ada.kill()
     assert ben.ask("add first") == [*NAMES, "first"]

@@ -10,11 +10,12 @@ The processes run the modules in `programs/`, and the others are in `support/`. 
 - `histories` merges those records, and `checks` verifies them.
 - `planted` contains injected bugs that the checks must detect.
 
-These test rooms and `share_hosting`:
+These test rooms, `share_hosting` and server scripts:
 
 - `evening` drives one run, and `people` manages the processes.
-- `player` and `phone.js` play the game in `mine`, through `room_game` or `hosted_game`.
+- `player` and `phone.js` play the game in `mine`, through `room_game`, `hosted_game` or `script_game`.
 - `evening_checks` verifies their records, and `evening_bugs` contains the bugs that it must detect.
+- `questions` compares the prompts with the faults.
 
 The test cannot lose unsynchronized writes, because SIGKILL leaves the kernel's page cache intact. Nor does it
 cover bugs that appear only after a long uptime.

@@ -27,7 +27,7 @@ def violations(records, history="Ada.1 bell.0 Ada.2"):
     world = World()
     for entry in history.split():
         world.add(entry)
-    last = record("world", 201, history=world.history, depths=[tile.depth for tile in world.map])
+    last = record("world", 201, **world.dump())
     verdict = Verdict()
     judge([*records, last], ROUND_ENDS, verdict)
     return {kind for kind, count in verdict.counts.items() if count}

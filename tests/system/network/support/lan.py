@@ -88,6 +88,13 @@ class Lan:
         rules = "".join(f"ip saddr {self.addresses[other]} drop\n" for other in sorted(to))
         self._filter_input(number, "deaf", rules)
 
+    def set_firewall(self, number: int, *, admits_udp: bool) -> None:
+        """Drop every packet that is not a reply, as a laptop does on a public network, optionally except UDP."""
+        rules = ["iifname lo accept", "ct state established,related accept"]
+        if admits_udp:
+            rules.append("meta l4proto udp accept")
+        self._filter_input(number, "firewall", "\n".join([*rules, "drop"]))
+
     def _filter_input(self, number: int, table: str, rules: str) -> None:
         run(*inside(self.namespaces[number]), "nft", "-f", "-", text=_FILTER.format(table=table, rules=rules))
 

@@ -8,8 +8,8 @@ from collections import deque
 from contextlib import suppress
 
 from failover import BecomeHost, HostChanged, StopHost
-from failover.hosting import share_hosting
 from failover.rooms import static
+from failover.ui import Launcher
 from tests.system.torture.programs import mine
 
 PORT = 5555
@@ -52,19 +52,11 @@ class Server:
             if message["id"] in members:
                 self.endpoint.send(address, view=view)
                 if entry := message["entry"]:
-                    answers.append((address, entry, self._apply(entry)))
+                    answers.append((address, entry, self.world.add_once(entry)))
         reply = self._hosting.save(self.world, self._epoch)
         if answers:
             self._unsaved.append((reply, answers))
         self._confirm_saved()
-
-    def _apply(self, entry):
-        client, number = entry.split(".")
-        last_number, position = self.world.last_moves.get(client, (0, None))
-        if int(number) > last_number:
-            position = self.world.add(entry)
-            self.world.last_moves[client] = (int(number), position)
-        return position
 
     def _confirm_saved(self):
         while self._unsaved and self._unsaved[0][0].done():
@@ -75,10 +67,10 @@ class Server:
 
 
 class HostedGame:
-    def __init__(self, name, code, record):
-        self.handle = share_hosting(
-            "org.example.hosted-mine", name=name, code=code, state_types=STATE_TYPES, continue_after_s=5
-        )
+    launcher = Launcher("org.example.hosted-mine", state_types=STATE_TYPES, continue_after_s=5)
+
+    def __init__(self, hosting, record):
+        self.handle = hosting
         self._record = record
         self._server = None
         self._client = Endpoint()
@@ -87,15 +79,15 @@ class HostedGame:
         self._pending = None
 
     @property
-    def world(self):
-        return self._server and self._server.world
-
-    @property
     def can_move(self):
         return self._pending is None
 
     def move(self, entry, number):
         self._pending = entry
+
+    def dump(self):
+        if self._server:
+            self._record("world", **self._server.world.dump())
 
     def step(self):
         for event in self.handle.poll():
@@ -114,17 +106,7 @@ class HostedGame:
                 self._pending = None
 
     def screen(self):
-        hosting = self.handle
-        computers = hosting.computers
-        connected = [each.player_id for each in computers if each.is_connected]
-        return {
-            "view": self._view,
-            "pending": self._pending,
-            "id": hosting.player_id,
-            "players": [[each.name, each.is_connected] for each in computers],
-            "is_host": self._server is not None,
-            "is_owner": connected[:1] == [hosting.player_id],
-        }
+        return {"view": self._view, "pending": self._pending}
 
     def _on_event(self, event):
         self._record(type(event).__name__, text=str(event))

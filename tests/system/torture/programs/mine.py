@@ -56,6 +56,19 @@ class World:
         self.length += 1
         return self.length - 1
 
+    def add_once(self, entry):
+        """Like `add`, for a client that retries its moves."""
+        client, number = entry.split(".")
+        last_number, position = self.last_moves.get(client, (0, None))
+        if int(number) > last_number:
+            position = self.add(entry)
+            self.last_moves[client] = (int(number), position)
+        return position
+
+    def dump(self):
+        """Return what the checks need."""
+        return {"history": self.history, "depths": [tile.depth for tile in self.map]}
+
     def summary(self):
         """Return what a client draws, and whether the static map fits the rest of this world."""
         has_all_digs = sum(tile.depth for tile in self.map) == self.digs

@@ -1,6 +1,7 @@
-"""A player's program: keeps making moves, and records everything that it would show.
+"""A player's program: keeps making moves, and records everything that the ready-made screens would show.
 
-It reads these commands: `kick NAME`, `choose NAME`, `dump`, `close` and `leave`.
+It reads these commands, each of which stands for a button: `kick NAME`, `choose NAME`, `close` and `leave`. The
+command `dump` records the world.
 """
 
 from __future__ import annotations
@@ -13,17 +14,19 @@ import sys
 import time
 from pathlib import Path
 
-from failover import FailoverError
+from failover.ui import OverlayModel, StartModel
 from tests.system.torture.programs import mine
 from tests.system.torture.programs.hosted_game import HostedGame
 from tests.system.torture.programs.room_game import RoomGame
+from tests.system.torture.programs.script_game import ScriptGame
 from tests.system.torture.support.evening_bugs import BUGS
 from tests.system.torture.support.records import Notes
 
-GAMES = {"room": RoomGame, "hosting": HostedGame}
+GAMES = {"room": RoomGame, "hosting": HostedGame, "script": ScriptGame}
 FRAME_S = 1 / mine.TICK_RATE
 FRAMES_PER_MOVE = 13
 FRAMES_PER_SCREEN = 6
+NO_GAME = {"view": None, "pending": None, "id": None, "players": []}
 
 
 class Player:
@@ -31,26 +34,54 @@ class Player:
         self._options = options
         self._notes = Notes(Path(options["records"]))
         self._numbers = itertools.count(1)
+        self._prompt = None
+        self._rows = ()
+        """The prompt and the list of players as they were last drawn. Commands act only on these."""
 
     def run(self):
-        options = self._options
-        try:
-            game = GAMES[options["workload"]](options["name"], options["code"], self._record)
-        except FailoverError as error:
-            self._record("refused", error=type(error).__name__, text=str(error))
+        game_class = GAMES[self._options["workload"]]
+        handle = self._run_start_screen(StartModel(game_class.launcher))
+        if handle is None:
             return
-        with game.handle:
-            for frame in itertools.count():
+        game = game_class(handle, self._record)
+        overlay = OverlayModel(handle, lobby="auto")
+        with handle:
+            for frame in _frames():
                 game.step()
-                self._run_command(game, sys.stdin.buffer.readline().decode())
-                if game.handle.is_closed:
+                self._run_command(handle, game, _read_command())
+                if handle.is_closed:
                     break
                 if frame % FRAMES_PER_MOVE == 0 and game.can_move:
                     self._move(game)
                 if frame % FRAMES_PER_SCREEN == 0:
-                    self._draw(game)
-                time.sleep(-time.monotonic() % FRAME_S)
+                    self._draw_game(game, overlay)
         game.step()  # for the last events and replies
+
+    def _run_start_screen(self, model):
+        """Return the open game, or None if it was refused or the player has quit."""
+        model.name = self._options["name"]
+        model.code = self._options["code"] or ""
+        if self._options["resumes"] and model.saved:
+            model.resume(model.saved[0])
+        elif model.code:
+            model.join()
+        else:
+            model.host()
+        for frame in _frames():
+            if (handle := model.poll()) is not None:
+                return handle
+            if model.error:
+                self._record("refused", text=model.error)
+                return None
+            match _read_command():
+                case ["choose", name]:
+                    self._choose(name)
+                case ["close"]:
+                    model.cancel()
+                    return None
+            if frame % FRAMES_PER_SCREEN == 0:
+                self._draw(model.prompt, notice=model.progress, **NO_GAME)
+        return None
 
     def _record(self, kind, **values):
         self._notes.add(at=time.monotonic(), kind=kind, **values)
@@ -61,28 +92,57 @@ class Player:
         self._record("sent", entry=entry)
         game.move(entry, number)
 
-    def _draw(self, game):
-        prompt = game.handle.prompt
+    def _draw_game(self, game, overlay):
+        for text in overlay.take_notices():
+            self._record("notice", text=text)
+        state = overlay.state()
+        self._rows = state.players
+        me = next((each for each in state.players if "You" in each.notes), None)
+        self._draw(
+            state.prompt,
+            code=state.ticket if self._options["uses_tickets"] else state.code,
+            id=me and me.id,
+            players=[[each.name, each.is_connected] for each in state.players],
+            is_host=me is not None and "Host" in me.notes,
+            is_owner=me is not None and "Owner" in me.notes,
+            **game.screen(),
+        )
+
+    def _draw(self, prompt, **values):
+        self._prompt = prompt
         text = prompt.text if prompt else ""
         choices = [each.name for each in prompt.choices] if prompt else []
-        self._record("screen", prompt=text, choices=choices, code=game.handle.code, **game.screen())
+        self._record("screen", prompt=text, choices=choices, **values)
 
-    def _run_command(self, game, line):
-        handle = game.handle
-        match line.split():
+    def _choose(self, name):
+        if self._prompt and (choice := self._prompt.find(name)):
+            self._record("chose", choice=name)
+            choice.choose()
+
+    def _run_command(self, handle, game, words):
+        match words:
             case ["kick", name]:
-                handle.kick(name)
+                for row in self._rows:
+                    if row.name == name and row.kick:
+                        row.kick()
             case ["choose", name]:
-                if handle.prompt and (choice := handle.prompt.find(name)):
-                    self._record("chose", choice=name)
-                    choice.choose()
+                self._choose(name)
             case ["dump"]:
-                if world := game.world:
-                    self._record("world", history=world.history, depths=[tile.depth for tile in world.map])
+                game.dump()
             case ["close"]:
                 handle.close()
             case ["leave"]:
                 handle.leave()
+
+
+def _frames():
+    for frame in itertools.count():
+        yield frame
+        time.sleep(-time.monotonic() % FRAME_S)
+
+
+def _read_command():
+    return sys.stdin.buffer.readline().decode().split()
 
 
 def main():

@@ -6,19 +6,8 @@ import time
 from collections import deque
 
 from failover import FailoverError
-from failover.rooms import (
-    EventsMissed,
-    Game,
-    GameEvent,
-    InvalidMove,
-    StateChanged,
-    create_room,
-    join_room,
-    move,
-    static,
-    tick,
-    timer,
-)
+from failover.rooms import EventsMissed, Game, GameEvent, InvalidMove, StateChanged, move, static, tick, timer
+from failover.ui import Launcher
 from tests.system.torture.programs import mine
 
 BELL_S = 1.0
@@ -69,14 +58,14 @@ def announce(world, ctx, entry):
 
 
 class RoomGame:
-    def __init__(self, name, code, record):
-        self.handle = join_room(Mine, code, name=name) if code else create_room(Mine, name=name)
+    launcher = Launcher(Mine)
+
+    def __init__(self, room, record):
+        self.handle = room
         self._record = record
         self._pending = deque()
         self._notice = ""
         self._notice_until = 0.0
-        if self.handle.phase == "lobby":
-            self.handle.ready()
 
     @property
     def world(self):
@@ -90,6 +79,10 @@ class RoomGame:
         reply = self.handle.send(Mine.dig, entry, is_valid=number % REFUSES_EVERY != 0)
         self._pending.append((entry, reply))
 
+    def dump(self):
+        if world := self.world:
+            self._record("world", **world.dump())
+
     def step(self):
         self.handle.publish(int(time.monotonic()) % 3)
         for event in self.handle.poll():
@@ -98,16 +91,11 @@ class RoomGame:
             self._on_reply(*self._pending.popleft())
 
     def screen(self):
-        room = self.handle
         return {
             "view": self.world and self.world.summary(),
             "pending": self._pending[0][0] if self._pending else None,
             "notice": self._notice if time.monotonic() < self._notice_until else "",
-            "id": room.player.id.hex() if room.seat is not None else None,
-            "players": [[each.name, each.is_connected] for each in room.players if not each.has_left],
-            "is_host": room.is_host,
-            "is_owner": room.is_owner,
-            "url": room.url,
+            "url": self.handle.url,
         }
 
     def _on_event(self, event):

@@ -22,10 +22,13 @@ from tests.system.network.support.lan import Lan
 from tests.system.torture.support import evening_checks
 from tests.system.torture.support.checks import Verdict
 from tests.system.torture.support.people import LAPTOP, PHONE, Person
-from tests.system.torture.support.records import Notes
+from tests.system.torture.support.questions import count_questions
+from tests.system.torture.support.records import Notes, read_notes
 
-WORKLOADS = ("room", "hosting")
+WORKLOADS = ("room", "hosting", "script")
 LAPTOPS = 5
+FIREWALLED = (1, 2)
+"""With a server script, these laptops admit only replies, and the others admit no TCP connection."""
 NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eli", "Fay", "Gus")
 WIFI = {"kbit_per_s": 4000, "loss_percent": 2}
 WEAK_WIFI = {"kbit_per_s": 400, "loss_percent": 10}
@@ -63,6 +66,8 @@ class Evening:
         self._minutes = minutes
         self._folder = folder
         self._planted = planted
+        self._has_firewalls = workload == "script"
+        """Players then use tickets, because a firewall drops the answers to a search for a short code."""
         self._fault_s = fault_s
         self._rng = random.Random(f"{workload} {seed}")
         self._lan = Lan(LAPTOPS + 1)
@@ -90,6 +95,7 @@ class Evening:
             self._lan.open()
             for device in range(LAPTOPS + 1):
                 self._lan.degrade(device, **WIFI)
+            self._raise_firewalls()
             self._play()
         except TimedOut as error:
             verdict.count("no progress", [str(error)])
@@ -108,6 +114,7 @@ class Evening:
             "by_kind": verdict.counts,
             "actions": dict(self._counts),
             **figures,
+            **count_questions(records, list(read_notes(self._folder / "faults.jsonl"))),
             "longest_recovery_s": round(self._longest_recovery_s, 1),
             "evidence": str(self._folder),
         }
@@ -169,7 +176,9 @@ class Evening:
         """Let an impatient player continue without Wi-Fi, so that both sides confirm moves."""
         person = self._rng.choice(self._players)
         self._inject("lose Wi-Fi", person, LASTS_S[-1])
-        self._wait(lambda: "alone" in person.screen["choices"] or not self._outages, "the offer to continue")
+        self._wait(
+            lambda: "alone" in person.screen.get("choices", ()) or not self._outages, "the offer to continue"
+        )
         self._note("continue alone", person)
         person.type("choose alone")
 
@@ -188,6 +197,7 @@ class Evening:
         self._wait(lambda: all(_has_played(each, ended) for each in self._players), "the views to catch up")
         self._wait(lambda: self._dump_world(ended), "the world")
         self._round_ends.append(ended)
+        self._raise_firewalls()
         self._log.add(at=ended, action="recovered", players=[each.name for each in self._players])
 
     def _help_players(self) -> None:
@@ -199,7 +209,7 @@ class Evening:
             elif self._needs_current_code(person):
                 self._note("enter the current code", person)
                 person.kill()
-                person.start(self._code)
+                self._invite(person)
             elif person not in self._outages:
                 self._start(person)
         if time.monotonic() < self._retry_at:
@@ -216,7 +226,7 @@ class Evening:
         """Follow the screen's advice only if nothing else leads to the game, so as not to hide a failed search."""
         if person.is_kicked or "the code that they see" not in person.screen.get("prompt", ""):
             return False
-        playing = {each.name for each in self._players if each.screen and not each.screen["prompt"]}
+        playing = {each.name for each in self._players if each.screen.get("view") and not each.screen["prompt"]}
         return bool(playing) and playing.isdisjoint(person.met) and person.code != self._code
 
     def _is_one_game(self) -> bool:
@@ -249,17 +259,32 @@ class Evening:
 
     def _add(self, name: str, device: int, program: tuple[str, ...]) -> Person:
         command = [*namespaces.inside(self._lan.namespaces[device]), *program]
-        person = Person(
-            name, device, command, self._folder, {"workload": self._workload, "planted": self._planted}
-        )
+        options = {"workload": self._workload, "planted": self._planted, "uses_tickets": self._has_firewalls}
+        person = Person(name, device, command, self._folder, options)
         self._everyone.append(person)
         self._note("join", person)
         return person
 
     def _start(self, person: Person) -> None:
         """Start the game if it is not running. Only a newcomer asks for the current code."""
-        if not person.is_running:
-            person.start(person.code or self._code)
+        if person.is_running:
+            return
+        if person.code:
+            person.start(person.code, resumes=person.starts % 2 == 1)
+        else:
+            self._invite(person)
+
+    def _invite(self, person: Person) -> None:
+        """Start the game with the current code. Joining needs one player whose firewall admits the program."""
+        inviters = [each for each in self._players if each.screen.get("view") and each is not person]
+        if self._has_firewalls and inviters and all(each.device in FIREWALLED for each in inviters):
+            self._note("open the firewall", inviters[0])
+            self._lan.set_firewall(inviters[0].device, admits_udp=True)
+        person.start(self._code)
+
+    def _raise_firewalls(self) -> None:
+        for device in range(LAPTOPS) if self._has_firewalls else ():
+            self._lan.set_firewall(device, admits_udp=device not in FIREWALLED)
 
     def _depart(self, command: str, person: Person | None = None) -> None:
         person = person or self._target_of(command)
@@ -367,7 +392,8 @@ class Evening:
         self._counts[action] += 1
         clock = time.strftime("%X")  # as in the programs' logs
         is_host = person.screen.get("is_host")
-        self._log.add(at=time.monotonic(), clock=clock, action=action, name=person.name, is_host=is_host)
+        details = {"name": person.name, "is_host": is_host, "is_fault": action in FAULTS}
+        self._log.add(at=time.monotonic(), clock=clock, action=action, **details)
 
 
 def _has_played(person: Person, since: float) -> bool:

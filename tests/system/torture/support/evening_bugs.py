@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import os
 import shutil
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 
 import trio
 
 from failover.hosting.period import Period
+from failover.hosting.script.messages import Start
+from failover.hosting.script.process import ScriptProcess
+from failover.hosting.script.supervisor import Supervisor
 from failover.rooms import Room
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.player.requests import KeyedRequest
@@ -67,6 +71,27 @@ def save_is_confirmed_before_its_commit() -> None:
     Period.save = save_and_confirm
 
 
+def next_server_loads_a_stale_save() -> None:
+    """A server script starts from the save that its computer had twenty saves ago."""
+    worlds = deque(maxlen=20)
+    step = Supervisor._step
+    send = ScriptProcess.send
+
+    def step_and_remember(self):
+        world = self._member.state.room.game
+        if world and world not in worlds:
+            worlds.append(world)
+        step(self)
+
+    def send_oldest(self, message):
+        if isinstance(message, Start) and worlds:
+            message = message._replace(world=worlds[0])
+        send(self, message)
+
+    Supervisor._step = step_and_remember
+    ScriptProcess.send = send_oldest
+
+
 def restart_forgets_the_saved_game() -> None:
     shutil.rmtree(os.environ["FAILOVER_ROOMS"], ignore_errors=True)
 
@@ -79,5 +104,6 @@ BUGS = {
         Bug(pause_has_no_prompt, "room", "no reason"),
         Bug(save_is_confirmed_before_its_commit, "hosting", "lost"),
         Bug(restart_forgets_the_saved_game, "hosting", "no progress"),
+        Bug(next_server_loads_a_stale_save, "script", "lost"),
     )
 }

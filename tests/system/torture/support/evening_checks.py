@@ -56,6 +56,7 @@ def judge(records: list[Record], round_ends: list[float], verdict: Verdict) -> d
     return {
         "confirmed": len(kinds["confirmed"]),
         "given_up_by_choice": sum(each["kind"] == "confirmed" and consent.covers(each) for each in missing),
+        "retries": len(kinds["retried"]),
         "events": len(kinds["event"]),
         "gaps_in_events": len(kinds["EventsMissed"]),
         "pauses": len(kinds["Resumed"]),

@@ -29,7 +29,7 @@ class Person:
         self.screen: Record = {}
         """What the running process last showed."""
         self.code: str | None = None
-        """The last code that the person saw while playing."""
+        """The last code or ticket that the person saw while playing."""
         self.met: set[str] = set()
         """The names of the players that the person has seen in the game."""
         self.starts = 0
@@ -46,13 +46,20 @@ class Person:
     def is_running(self) -> bool:
         return self._process is not None
 
-    def start(self, code: str | None) -> None:
+    def start(self, code: str | None, *, resumes: bool = False) -> None:
+        """Start the program. With `resumes`, the person clicks the saved game, if the start screen lists one."""
         assert self._process is None
         self.starts += 1
         self._read_size = 0
         records = self._path("jsonl")
         records.touch()
-        options = {"name": self.name, "process": records.stem, "code": code, "records": str(records)}
+        options = {
+            "name": self.name,
+            "process": records.stem,
+            "code": code,
+            "resumes": resumes,
+            "records": str(records),
+        }
         with self._path("log").open("w") as log:
             self._process = subprocess.Popen(
                 [*self._command, json.dumps(self._options | options)],

@@ -1,0 +1,110 @@
+"""Plays the mine against `mine_server`, which the library runs and to which it carries the connections."""
+
+from __future__ import annotations
+
+import json
+import socket
+import time
+from contextlib import suppress
+
+from failover.ui import Launcher
+
+RETRY_S = 1.0
+"""How long the client waits for an answer before it sends the move again."""
+RECONNECT_EVERY = 3
+"""Every third retry opens a new connection, while the server may still receive the move on the old one."""
+
+
+class Connection:
+    """A TCP connection that never blocks. Each method raises OSError once it is closed."""
+
+    def __init__(self, address):
+        self.socket = socket.create_connection(address)
+        self.socket.setblocking(False)
+        self._received = b""
+
+    def send(self, line):
+        self.socket.sendall(f"{line}\n".encode())
+
+    def receive(self):
+        try:
+            data = self.socket.recv(1_000_000)
+        except BlockingIOError:
+            return []
+        if not data:
+            raise ConnectionResetError
+        *lines, self._received = (self._received + data).split(b"\n")
+        return [json.loads(line) for line in lines]
+
+
+class ScriptGame:
+    launcher = Launcher(
+        "org.example.scripted-mine", server="tests.system.torture.programs.mine_server", continue_after_s=5
+    )
+
+    def __init__(self, hosting, record):
+        self._hosting = hosting
+        self._record = record
+        self._udp = socket.socket(type=socket.SOCK_DGRAM)
+        self._udp.setblocking(False)
+        self._connection = None
+        self._view = None
+        self._pending = None
+        self._send_at = 0.0
+        self._retries = 0
+
+    @property
+    def can_move(self):
+        return self._pending is None
+
+    def move(self, entry, number):
+        self._pending = entry
+        self._send_at = 0.0
+
+    def dump(self):
+        if self._connection and self._hosting.host_name == self._hosting.name:
+            with suppress(OSError):
+                self._connection.send("dump")
+
+    def step(self):
+        for event in self._hosting.poll():
+            self._record(type(event).__name__, text=str(event))
+        try:
+            self._exchange_moves()
+        except OSError:
+            self._disconnect()
+        with suppress(OSError):
+            self._udp.sendto(b"view", self._hosting.address)
+            while True:
+                self._view = json.loads(self._udp.recv(1000))
+
+    def screen(self):
+        return {"view": self._view, "pending": self._pending}
+
+    def _exchange_moves(self):
+        if self._connection is None:
+            self._connection = Connection(self._hosting.address)
+        for answer in self._connection.receive():
+            if answer["kind"] == "world":
+                self._record(**answer)
+            elif answer["entry"] == self._pending:
+                self._record(**answer)
+                self._pending = None
+        if self._pending and time.monotonic() >= self._send_at:
+            self._send_move()
+
+    def _send_move(self):
+        if self._send_at:
+            self._retries += 1
+            self._record("retried", entry=self._pending)
+            if self._retries % RECONNECT_EVERY == 0:
+                self._disconnect()
+                return
+        self._connection.send(self._pending)
+        self._send_at = time.monotonic() + RETRY_S
+
+    def _disconnect(self):
+        if self._connection:
+            self._connection.socket.close()
+        self._connection = None
+        self._send_at = 0.0
