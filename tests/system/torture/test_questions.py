@@ -25,6 +25,8 @@ CASES = {
     "repaired long ago": ("alone", [action("freeze", "Ada", 10), action("repair", "Ada", 20)], False),
     "minority": ("alone", [action("freeze", "Ben")], False),
     "majority": ("alone", [action("freeze", "Ben"), action("freeze", "Cyn")], True),
+    "kick and fault": ("alone", [action("kick", "Ben"), action("freeze", "Cyn")], True),
+    "fault of a stranger": ("alone", [action("freeze", "Ben"), action("freeze", "Dev")], False),
     "split by a fault alone": ("rejoin", [action("freeze", "Ada")], False),
     "split by choice": ("rejoin", [action("continue alone", "Ben")], True),
     "choice of another round": (

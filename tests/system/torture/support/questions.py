@@ -62,6 +62,8 @@ def _faults(actions: list[Record]) -> Iterator[Absence]:
             repairs = (each for each in actions[index:] if each["action"] == "repair")
             repaired_at = next((each["at"] for each in repairs if each["name"] == fault["name"]), math.inf)
             yield Absence(fault["name"], fault["at"], repaired_at + AFTEREFFECT_S)
+        elif fault["action"] == "kick":  # a spare member takes over the vote only after the removal
+            yield Absence(fault["name"], fault["at"], fault["at"] + AFTEREFFECT_S)
 
 
 def _openings(screens: list[Record]) -> Iterator[Absence]:
@@ -75,8 +77,9 @@ def _openings(screens: list[Record]) -> Iterator[Absence]:
 def _lacks_majority(screen: Record, absences: list[Absence]) -> bool:
     """A pause needs a fault of the player's own, or faults of half of the laptops that would vote."""
     absent = {each.name for each in absences if each.since <= screen["at"] <= each.until}
+    listed = {name for name, _ in screen["players"]}
     present = {name for name, is_connected in screen["players"] if is_connected} - absent - {PHONE_NAME}
-    return screen["name"] in absent or len(absent) >= len(present)
+    return screen["name"] in absent or len(absent & listed) >= len(present)
 
 
 def _is_split(screen: Record, actions: list[Record]) -> bool:
