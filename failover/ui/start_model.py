@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from concurrent.futures import Future
 from datetime import datetime
 from typing import Literal
@@ -127,6 +128,7 @@ class StartModel:
         sentence = message.rstrip(".")
         may_be_typo = isinstance(error, Unreachable) and self.place == "code"
         if may_be_typo and len(message) > SENTENCE_MAX and message != self._last_error:
-            sentence = f"{message.partition('; ')[0]}; check the code, and try again"
+            problem = re.sub(r"from .* within \S+ s", "from the game", message.partition("; ")[0])
+            sentence = f"{problem}; check the code, and try again"
         self._last_error = message
         return f"{sentence[:1].upper()}{sentence[1:]}."

@@ -93,12 +93,19 @@ def test_a_mistake_appears_below_its_field_and_moves_no_button():
     assert "typos" not in text_of(window.view)
 
 
-def test_lengthy_advice_appears_only_when_the_same_error_happens_again():
+@pytest.mark.parametrize(
+    ("problem", "shown"),
+    [
+        ("no game has this code", "No game has this code"),
+        ("no response from 10.0.0.1:7, [::1]:7 within 5 s", "No response from the game"),
+    ],
+)
+def test_lengthy_advice_appears_only_when_the_same_error_happens_again(problem, shown):
     window = Window("Ada")
-    error = Unreachable("no game has this code; " + "check the firewall, " * 10 + "or ask for a ticket")
+    error = Unreachable(f"{problem}; " + "check the firewall, " * 10 + "or ask for a ticket")
     window.type("K7QF-3MDA", "return")
     window.fail(error)
-    assert window.model.error == "No game has this code; check the code, and try again."
+    assert window.model.error == f"{shown}; check the code, and try again."
     window.click("join")
     window.fail(error)
     assert window.model.error.endswith("or ask for a ticket.")
