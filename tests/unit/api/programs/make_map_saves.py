@@ -1,17 +1,19 @@
-"""Writes sample saves with a map, constants and a stored counter: of a streamed room, and of `share_hosting`.
+"""Writes sample saves with a map, constants and a stored counter, for each way to run a game.
 
 Run `python -m tests.unit.api.programs.make_map_saves FOLDER` at the commit of each release.
 """
 
+import json
 import os
+import socket
 import sys
 import tempfile
 from pathlib import Path
 
 import failover
-from failover.hosting import saved_games, share_hosting
+from failover.hosting import Hosting, saved_games, share_hosting
 from failover.rooms import create_room
-from tests.support.waiting import wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.unit.api.programs.make_guest_rooms import copy_save, copy_saved_room, write_both
 from tests.unit.api.programs.mine import DIGS, HOSTED_ID, HOSTED_TYPES, Mine, Mining, Tile
 
@@ -40,6 +42,27 @@ def write_hosted_game(folder: Path, timing: failover.Timing) -> None:
     copy_save(saved, folder)
 
 
+def open_script_game(**options) -> Hosting:
+    server = "tests.unit.api.programs.mine_server"
+    return share_hosting(HOSTED_ID, name="Ada", server=server, bind="127.0.0.1", **options)
+
+
+def dig_through(hosting: Hosting) -> list[int]:
+    """Make the server script dig, and return the numbers of all tiles that have been dug."""
+    with socket.create_connection(hosting.address, DEADLINE_S) as connection, connection.makefile() as answer:
+        return json.load(answer)
+
+
+def write_script_game(folder: Path, timing: failover.Timing) -> None:
+    os.environ["FAILOVER_ROOMS"] = tempfile.mkdtemp()
+    with open_script_game(settings=failover.Settings(timing=timing)) as hosting:
+        for _ in range(DIGS):
+            dig_through(hosting)
+    (saved,) = saved_games(HOSTED_ID)
+    copy_save(saved, folder)
+
+
 if __name__ == "__main__":
     write_both(Path(sys.argv[1], "room"), write_room)
     write_both(Path(sys.argv[1], "hosted"), write_hosted_game)
+    write_both(Path(sys.argv[1], "script"), write_script_game)

@@ -15,10 +15,19 @@ from typing import Any
 
 import click
 
-PACKAGES = ("failover", "failover.machines", "failover.rooms", "failover.testing", "failover.service")
+PACKAGES = (
+    "failover",
+    "failover.hosting",
+    "failover.machines",
+    "failover.rooms",
+    "failover.service",
+    "failover.testing",
+    "failover.ui",
+    "failover.ui.terminal",
+)
 COMMANDS = {"failover": "failover.cli.main", "demo-game": "demo_game.cli"}
 
-GIVEN = {"Member", "Room"}
+GIVEN = {"Hosting", "Member", "Room", "ServerHost"}
 """Classes that only the library instantiates, so their constructors are not part of the public API."""
 
 
