@@ -14,7 +14,7 @@ import trio
 
 from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.callers import Endpoint, is_same_user
-from failover.hosting.carrier.loopback import bind_random_pair
+from failover.hosting.carrier.loopback import bind_random_pair, waiting_datagrams
 from failover.hosting.carrier.origins import FORBIDDEN, OriginCheck
 from failover.hosting.carrier.packets import READ_SIZE, Frame, Kind
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX
@@ -164,8 +164,7 @@ class ClientEnd:
         udp = self._pair.udp
         while True:
             await trio.lowlevel.wait_readable(udp)
-            with suppress(OSError):  # Windows reports here that an earlier datagram had no receiver
-                data, caller = udp.recvfrom(READ_SIZE)
+            for data, caller in waiting_datagrams(udp):
                 flow = self._flow_for(caller)
                 if flow is None:
                     self._warn(OTHER_USER)

@@ -1,20 +1,24 @@
-"""Opens the local sockets of a carried game."""
+"""Opens and reads the local sockets of a carried game."""
 
 from __future__ import annotations
 
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
 from failover.hosting.addresses import LOOPBACK
+from failover.hosting.carrier.callers import Endpoint
+from failover.hosting.carrier.packets import READ_SIZE
 
 LISTENING_PORTS = range(20_000, 32_000)
 """These are below the ports that systems assign to outgoing connections, and no browser blocks them."""
 ATTEMPTS_MAX = 200
 UDP_BUFFER_SIZE = 256_000
 """With its default buffer, macOS refuses a datagram above 9,216 bytes."""
+DATAGRAMS_PER_TURN = 64
+"""Keeps a flood from occupying the member's thread."""
 
 
 @dataclass(frozen=True)
@@ -59,3 +63,17 @@ def bind_random_pair(
             with suppress(OSError):
                 return bind_pair(port)
     raise OSError(f"no loopback port from {ports[0]} to {ports[-1]} is free")
+
+
+def waiting_datagrams(udp: socket.socket) -> Iterator[tuple[bytes, Endpoint]]:
+    """Yield the datagrams that have arrived, with their senders.
+
+    On a busy computer, the event loop can turn less often than a game sends. Reading only one datagram in each
+    turn would then fill the socket's buffer, and delay every later one by seconds.
+    """
+    for _ in range(DATAGRAMS_PER_TURN):
+        try:
+            datagram = udp.recvfrom(READ_SIZE)
+        except OSError:  # none is left, or the system reports that an earlier one had no receiver
+            return
+        yield datagram

@@ -13,7 +13,8 @@ import trio
 from failover import MemberId
 from failover.hosting.carrier.callers import Endpoint
 from failover.hosting.carrier.client_end import FLOWS_MAX
-from failover.hosting.carrier.packets import READ_SIZE, End, Frame, Hello, Kind, Packet
+from failover.hosting.carrier.loopback import waiting_datagrams
+from failover.hosting.carrier.packets import End, Frame, Hello, Kind, Packet
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.tunnel import LocalTunnel, RemoteTunnel, SendPackets, Tunnel
@@ -46,8 +47,8 @@ class _Flow:
             self.deliver(self._early.popleft())
         while True:
             await trio.lowlevel.wait_readable(sock)
-            with suppress(OSError):
-                send(sock.recv(READ_SIZE))
+            for data, _ in waiting_datagrams(sock):
+                send(data)
 
 
 @ki_protected
