@@ -32,7 +32,6 @@ class Sizes:
     idle_s: float = 15.0
     paced_s: float = 15.0
     scale_s: float = 8.0
-    loop_minutes: tuple[float, ...] = (10, 60)
     http_s: int = 5
     grown_commits: int = 300_000
     room_moves: int = 20_000
@@ -58,7 +57,6 @@ class Sizes:
             idle_s=2.0,
             paced_s=2.0,
             scale_s=1.0,
-            loop_minutes=(0.5,),
             http_s=1,
             grown_commits=20_000,
             room_moves=200,
