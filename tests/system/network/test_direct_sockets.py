@@ -11,7 +11,7 @@ from tests.system.network.support.laptops import start_python
 from tests.system.network.support.namespaces import inside, run
 from tests.system.network.support.samples import PROGRAMS, SAMPLES, Table, expect_host
 
-SOCKET_SAMPLES = ("gold", "own-server", "socket-hosted", "story")
+SOCKET_SAMPLES = ("gold", "own-server")
 UNRESPONSIVE = "The server is not responding"
 FIREWALL = """
 table ip firewall {
@@ -55,9 +55,6 @@ def expect_play(table, player):
     if table.sample.has_window:
         player.type("watch 30")
         player.expect("Moved", since)
-    elif table.sample.move:
-        player.type(table.sample.move)
-        player.expect("You wrote|another player's turn", since)
     else:
         player.expect(table.sample.moved, since)
 
@@ -98,7 +95,7 @@ def test_the_players_see_the_reason_if_every_port_is_blocked_until_a_reachable_p
     [
         ("own-server", "host", 30),
         # 500 frames outlast both the library's wait for a poll and the server's wait for another player.
-        pytest.param("socket-hosted", "host", 500, marks=pytest.mark.long),
+        pytest.param("own-server", "host", 500, marks=pytest.mark.long),
         pytest.param("own-server", "client", 500, marks=pytest.mark.long),
     ],
 )

@@ -77,10 +77,6 @@ def test_a_real_time_server_splits_without_any_input(table, observer):
 @pytest.mark.parametrize("name", samples("guess"))
 def test_a_sample_explains_a_mistake_in_one_line(table, relaxed_timing):
     ada = table.start("Ada")
-    if not table.has_start_screen:
-        assert "Usage" in only_line(table.run("Ben"))
-    elif table.sample.port:
-        assert "Usage" in only_line(table.run("Ben", "Ben"))
     assert "code" in table.refusal(table.enter("Ben", "Ben", table.code[:-1]))
     assert re.search("already|another", table.refusal(table.start("Ada")))
     table.interrupt(ada)

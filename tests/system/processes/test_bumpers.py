@@ -83,30 +83,6 @@ def test_the_original_is_playable(start):
     ada.sees_motion()
 
 
-@pytest.mark.long
-def test_the_socket_version_keeps_its_cars_when_the_host_is_killed_and_offers_choices(start, observer):
-    (port,) = map(str, free_ports(1))
-    players = {name: start(name, "socket_hosted.py", port) for name in ("Ada", "Ben")}
-    code = players["Ada"].host("Ada")
-    players["Ben"].join("Ben", code)
-    players["Ben"].drive(players["Ada"])
-
-    host = observer.wait_for_pair([each.process.pid for each in players.values()])
-    players.pop(host.name).process.kill()
-    (survivor,) = players.values()
-    survivor.sees_motion()
-    assert set(survivor.shown("cars")) == {"Ada", "Ben"}
-    survivor.photograph("hosted")
-    assert survivor.close() == 0
-
-    returned = start(host.name, "socket_hosted.py", port)
-    returned.return_with(code)
-    returned.shows("Continue alone")
-    returned.photograph("hosted-prompt")
-    returned.click("Continue alone.*")
-    returned.sees_motion()
-
-
 @pytest.mark.parametrize("program", [readme.OWN_SERVER, readme.PORTED_LOOP], ids=["server", "loop"])
 def test_a_guide_program_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, program):
     script = save_beside_the_example(tmp_path, program)

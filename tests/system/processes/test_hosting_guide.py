@@ -19,9 +19,8 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 PAGE = (ROOT / "docs" / "hosting" / "in-process.md").read_text(encoding="utf-8")
 MACHINES_PAGE = (ROOT / "docs" / "low-level" / "built-in-state-machines.md").read_text(encoding="utf-8")
 SAMPLE = re.compile(r"```python\n(.*?)```", re.DOTALL)
-GOLD, _, STORY_SERVER = SAMPLE.findall(PAGE)
+GOLD, _ = SAMPLE.findall(PAGE)
 RECIPE = SAMPLE.findall(MACHINES_PAGE)[-1]
-STORY = ROOT / "docs" / "examples" / "story"
 PROGRAMS = Path(__file__).parent / "programs"
 NAMES = ("Ada", "Ben")
 
@@ -54,44 +53,6 @@ def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_i
         game.expect(survivor, f"{NAMES[survivor]} is now the host")
         assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 1
         assert int(game.expect(survivor, r"Gold: (\d+)")[1]) > 2  # the first answer may be the former host's
-
-
-def test_the_page_quotes_the_story_example():
-    source = (STORY / "hosted.py").read_text(encoding="utf-8")
-    assert STORY_SERVER.removeprefix("class Server:\n") in source
-
-
-def test_the_story_is_playable_without_the_library():
-    (port,) = map(str, free_ports(1))
-    with closing(Terminals(STORY / "plain.py")) as game:
-        game.start("Ada", port)
-        game.type(0, "Once")
-        game.expect(0, "You wrote line 1")
-        game.start("Ben", port, "127.0.0.1")
-        game.type(1, "upon")
-        game.expect(0, "Story: Once upon$")
-
-
-@pytest.mark.parametrize("fatal_line", ["saved", *long("unsaved")])
-def test_a_retried_move_is_applied_once_and_a_restarted_client_can_move(tmp_path, observer, fatal_line):
-    (port,) = map(str, free_ports(1))
-    probe = (str(tmp_path), str(STORY / "hosted.py"))
-    with closing(Terminals(PROGRAMS / "probed_story.py")) as game:
-        game.start(*probe, "Ada", port)
-        code = game.expect(0, r"Code: (\S+)")[1]
-        game.start(*probe, "Ben", port, code)
-        host = host_of_pair(game, observer)
-        survivor = 1 - host
-        game.type(host, "first")
-        game.expect(host, "You wrote line 1")
-
-        game.type(survivor, fatal_line)
-        assert game.expect(survivor, "You wrote.*|It is another.*")[0] == "You wrote line 2."
-        assert wait_for(game.running[host].poll) == -signal.SIGKILL
-
-        game.start(*probe, NAMES[host], port, code)
-        game.type(2, "last")
-        game.expect(survivor, f"Story: first {fatal_line} last$")
 
 
 @pytest.mark.parametrize(

@@ -117,7 +117,7 @@ def test_mypy_accepts_the_room_examples_and_catches_wrong_arguments_to_a_move(tm
     tutorial = (root / "docs" / "rooms" / "tutorial.md").read_text(encoding="utf-8")
     rules, _, loop, additions = re.findall(r"```python\n(.*?)```", tutorial, re.DOTALL)
     files = [examples / "tic_tac_toe.py", examples / "quiz.py", *(examples / "cards").glob("*.py")]
-    files += [*examples.glob("bumpers/socket_*.py"), *examples.glob("story/*.py")]
+    files += examples.glob("bumpers/socket_*.py")
     for name, text in {"bids.py": f"{rules}\n{additions}", "play.py": loop, "mistakes.py": ROOM_MISTAKES}.items():
         (tmp_path / name).write_text(text, encoding="utf-8")
         files.append(tmp_path / name)

@@ -30,7 +30,7 @@ SAMPLES = {
         "low-level/unreliable-messages": 1,
     },
     "system/processes/test_host_choice.py": {"rooms/choosing-the-host": 3},
-    "system/processes/test_hosting_guide.py": {"hosting/in-process": 3},  # the second: test_bumpers.py
+    "system/processes/test_hosting_guide.py": {"hosting/in-process": 2},  # the second: test_bumpers.py
     "system/processes/test_room_examples.py": {
         "../README": 2,  # the first runs in portable/test_readme_programs.py
         "rooms/asyncio": 1,

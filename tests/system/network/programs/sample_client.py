@@ -10,9 +10,6 @@ import select
 import socket
 import sys
 
-from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import connect
-
 SERVER = ("127.0.0.1", 5555)
 sample, kicked_id, player_id = sys.argv[1:]
 
@@ -23,7 +20,7 @@ def request(player):
     return json.dumps({"player": player, "name": "Probe", "direction": [0, 0], "dash": False}).encode()
 
 
-def is_answered_over_udp():
+def is_answered():
     with socket.socket(type=socket.SOCK_DGRAM) as kicked, socket.socket(type=socket.SOCK_DGRAM) as player:
         answers = 0
         while answers < 5:
@@ -35,13 +32,4 @@ def is_answered_over_udp():
         return bool(select.select([kicked], [], [], 0)[0])
 
 
-def is_answered_over_websocket():
-    with connect(f"ws://127.0.0.1:5555/{kicked_id}", proxy=None) as connection:
-        try:
-            connection.recv()
-        except ConnectionClosed:
-            return False
-        return True
-
-
-print("Answered:", is_answered_over_websocket() if sample == "story" else is_answered_over_udp())
+print("Answered:", is_answered())

@@ -38,7 +38,6 @@ PRINTED = {
 class Sample:
     script: str
     has_window: bool = False
-    port: str = ""
     ready: str = ""
     """What each player types to start the match."""
     started: str = ""
@@ -54,10 +53,8 @@ SAMPLES = {
     "guess": Sample("guess.py", started="Guess a number", move="0", moved="Higher"),
     "own-server": Sample("bumpers/own_server.py", has_window=True, started="\nBen\n"),
     "ported-loop": Sample("bumpers/ported_loop.py", has_window=True, ready=READY, started="\nBen\n", move="space"),
-    "socket-hosted": Sample("bumpers/socket_hosted.py", has_window=True, port="5555", started="\nBen\n"),
     "bumpers": Sample("bumpers/window.py", has_window=True, ready=READY, started="\nBen\n", move="space"),
     "gold": Sample("gold.py", started="(?s)Gold.*Gold", moved="(?s)Gold.*Gold.*Gold"),
-    "story": Sample("story/hosted.py", port="5555", started="Story:", move="Once", moved="You wrote"),
     "quiz": Sample("quiz.py", started="What is", move="56", moved="Which planet"),
     "tutorial": Sample("play.py", ready="/ready", started="Bid one of", move="5\n5", moved="already bid"),
     "tic-tac-toe": Sample("tic_tac_toe.py", started="1 2 3"),
@@ -75,7 +72,6 @@ class Table(ExitStack):
         self.folder = shutil.copytree(EXAMPLES, folder / "examples")
         for name, source in PRINTED.items():
             (self.folder / name).write_text(source, encoding="utf-8")
-        self.has_start_screen = "start_screen" in (self.folder / sample.script).read_text(encoding="utf-8")
         self.code = ""
         self.wrappers = []
         """Programs that run the rest of their command line, after adding probes."""
@@ -96,9 +92,7 @@ class Table(ExitStack):
 
     def enter(self, laptop, name, code):
         """Run the sample, and give it a name and a code, which is empty for a new game."""
-        if not self.has_start_screen:
-            return self.run(laptop, name, self.sample.port, code)
-        program = self.run(laptop, self.sample.port)
+        program = self.run(laptop)
         if self.sample.has_window:
             program.type(f"open {name} {code}")
         else:
@@ -134,8 +128,6 @@ class Table(ExitStack):
 
     def refusal(self, program):
         """Wait until the sample has failed to open a game, and return the sentence that the player sees."""
-        if not self.has_start_screen:
-            return only_line(program)
         if self.sample.has_window:
             sentence = program.expect(r"Join Paste (?!Connecting|Or continue)([^\n]*\.)")[1]
         else:
@@ -145,11 +137,8 @@ class Table(ExitStack):
         return sentence
 
     def interrupt(self, player):
-        if self.has_start_screen:
-            assert player.stop(signal.SIGINT) == 0, player.output
-            assert "Traceback" not in player.output
-        else:
-            interrupt(player)
+        assert player.stop(signal.SIGINT) == 0, player.output
+        assert "Traceback" not in player.output
 
     def quit(self, player):
         if self.sample.has_window:
