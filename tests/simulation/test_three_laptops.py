@@ -30,7 +30,7 @@ def rules_of(name):
     program = ast.parse(readme.GUESS)
     program.body = [each for each in program.body if isinstance(each, ast.Import | ast.ImportFrom | ast.ClassDef)]
     namespace = {"__name__": __name__}
-    exec(compile(program, "README.md", "exec", dont_inherit=True), namespace)
+    exec(compile(program, "quickstart.md", "exec", dont_inherit=True), namespace)
     return namespace["Guess"]
 
 

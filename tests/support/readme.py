@@ -1,4 +1,4 @@
-"""The README's two programs, and the programs of the guides to which it links."""
+"""The README's programs, and the programs of the guides to which it links."""
 
 import re
 import textwrap
@@ -12,15 +12,16 @@ def blocks(page: str) -> list[str]:
     return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
-TRIO_SERVER, GUESS = blocks("README.md")
+SCRIPT_SERVER, SCRIPT_CLIENT, TRIO_SERVER = blocks("README.md")
+(GUESS,) = blocks("docs/rooms/quickstart.md")
 OWN_SERVER = blocks("docs/hosting/in-process.md")[1]
 PORTED_LOOP = blocks("docs/rooms/porting.md")[0]
 
 
 def write_script_game(folder: Path) -> None:
-    """Save the two files of the guide to server scripts."""
-    for name, source in zip(("server.py", "client.py"), blocks("docs/hosting/server-script.md"), strict=True):
-        (folder / name).write_text(source, encoding="utf-8")
+    """Save the two files of the README's game with a server script."""
+    (folder / "server.py").write_text(SCRIPT_SERVER, encoding="utf-8")
+    (folder / "client.py").write_text(SCRIPT_CLIENT, encoding="utf-8")
 
 
 def guess_with(*attributes: str, on_word: str = "") -> str:

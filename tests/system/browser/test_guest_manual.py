@@ -69,7 +69,7 @@ def find_secret(phone, field, button, output):
         low, high = (guess + 1, high) if answer == "Higher." else (low, guess - 1)
 
 
-def test_the_readme_game_needs_only_guests_and_actions(run, phone):
+def test_the_guessing_game_needs_only_guests_and_actions(run, phone):
     _, url = run(with_lines(readme.GUESS, FOR_GUESS))
     phone.join(url, "Ben")
     assert find_secret(phone, "Number (1 to 100)", "Guess", "#log ul") == "Correct! Winners so far: Ben"
@@ -104,7 +104,7 @@ def test_a_shared_screen_hosts_a_guest_and_a_random_bot(run, phone, tmp_path):
     assert (tmp_path / "join.png").read_bytes().startswith(b"\x89PNG")
 
 
-def test_an_own_page_plays_the_readme_game(run, phone, tmp_path):
+def test_an_own_page_plays_the_guessing_game(run, phone, tmp_path):
     (tmp_path / "page").mkdir()
     (tmp_path / "page" / "index.html").write_text(INDEX)
     (tmp_path / "page" / "page.js").write_text(SCRIPT)

@@ -16,12 +16,14 @@ from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
 
-# On Linux, CI plays the programs of the `long` tests elsewhere: see test_bumpers.py and test_room_examples.py.
+# On Linux, CI plays the programs of the `long` tests elsewhere: see tests/system/processes.
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 NAMES = ["Ada", "Ben", "Cyn"]
 PROBE = ROOT / "tests/system/processes/programs/probed_bumpers.py"
 WITHOUT_START_SCREEN = PROBE.with_name("without_start_screen.py")
+WITH_CORES = PROBE.with_name("with_cores.py")
+CORES = {"Ada": 16, "Ben": 1, "Cyn": 15}
 
 
 def kill_host(games, observer):
@@ -82,6 +84,21 @@ def test_the_guessing_game_keeps_its_guesses(observer, tmp_path, monkeypatch):
         games.expect(second, r"Tried: 0, 101\.")
 
 
+@pytest.mark.long
+def test_the_server_script_keeps_the_gold(observer, tmp_path, monkeypatch):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")
+    readme.write_script_game(tmp_path)
+    with closing(Terminals(tmp_path / "client.py")) as games:
+        games.enter_all(*NAMES)
+        games.expect(2, "Gold: 3$")
+        for survivor in kill_host(games, observer):
+            games.expect(survivor, "is now the host")
+            for _ in range(3):
+                games.expect(survivor, "Gold: ")
+            gold = [int(each) for each in re.findall(r"Gold: (\d+)\s", games.running[survivor].output)]
+            assert gold == list(range(1, len(gold) + 1))
+
+
 def next_host(games, number):
     games.type(number, "/players")
     rows = dict(games.expect(number, r"^(Ada|Ben|Cyn): (.*)").groups() for _ in NAMES)
@@ -92,10 +109,10 @@ def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tm
     monkeypatch.setenv("PYTHONUNBUFFERED", "1")
     script = tmp_path / "game.py"
     script.write_text(readme.TRIO_SERVER, encoding="utf-8")
-    with closing(Terminals(script)) as games:
+    with closing(Terminals(WITH_CORES)) as games:
         code = ""
         for name in NAMES:
-            program = games.start(name)  # the argument selects the fitness
+            program = games.start(str(CORES[name]), str(script))
             program.type(name, code)
             code = program.next_line(r"^Code: (\S+)")[1]
         games.expect(1, "Ada.* host")

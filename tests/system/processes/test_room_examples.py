@@ -1,4 +1,4 @@
-"""Plays the room games of the README, the tutorial, the guides and docs/examples on real processes."""
+"""Plays the room games of the quickstart, the tutorial, the guides and docs/examples on real processes."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def terminals(monkeypatch, tmp_path):
 
 
 def find_secret(game: Terminals, number: int) -> str:
-    """Win a round of the README's game, and return the event that lists the winners."""
+    """Win a round of the guessing game, and return the event that lists the winners."""
     low, high = 1, 100
     while True:
         game.type(number, str(guess := (low + high) // 2))
@@ -53,7 +53,7 @@ def find_secret(game: Terminals, number: int) -> str:
         assert low <= high
 
 
-def test_the_readme_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
+def test_the_guessing_game_keeps_its_secret_when_the_host_is_killed(terminals, observer):
     game, names = terminals(readme.GUESS), ["Ada", "Ben", "Cyn"]
     code = game.enter_all(*names)
 

@@ -1,4 +1,4 @@
-"""Runs the game of docs/hosting/server-script.md as printed, under `failover try`."""
+"""Runs the README's game with a server script under `failover try`."""
 
 import re
 import sys

@@ -22,7 +22,9 @@ from tests.tools.lowest import PIP_INSTALL, SHOWCASE
 GAME_TESTS = (
     "tests/system/ui/test_party.py::test_two_phones_and_a_bot_play_a_round_across_a_crash_of_the_screen",
     "tests/system/processes/test_bumpers.py",
-    "tests/system/processes/test_room_examples.py::test_the_readme_game_keeps_its_secret_when_the_host_is_killed",
+    "tests/system/processes/test_room_examples.py::test_the_guessing_game_keeps_its_secret_when_the_host_is_killed",
+    "tests/system/processes/test_script_guide.py::test_no_gold_is_lost_or_repeated_when_the_host_is_killed",
+    "tests/system/portable/test_readme_programs.py::test_the_trio_server_continues_its_count_on_the_fitter_computer",
 )
 # The whole `test` extra would hide a dependency that the project fails to declare.
 GAME_TEST_REQUIREMENTS = ("pytest", "pytest-trio", "pytest-timeout", "hypothesis", "pygame-ce")
@@ -60,7 +62,7 @@ def pack_with_newest_dependencies(url: str, folder: Path) -> None:
 
 
 def _play_in_windows(python: Path, folder: Path) -> None:
-    """Play the party game, Bumpers and the README's programs, from a copy of the tests without the source."""
+    """Play the party game, Bumpers and the first samples, from a copy of the tests without the source."""
     for name in ("tests", "docs"):
         shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in ("pyproject.toml", "README.md"):
@@ -70,7 +72,7 @@ def _play_in_windows(python: Path, folder: Path) -> None:
 
 
 def _play_as_a_guest(python: Path, folder: Path) -> None:
-    """Run the README's game with guests, download its page, and make a move as a phone would."""
+    """Run the guessing game with guests, download its page, and make a move as a phone would."""
     (folder / "guess.py").write_text(readme.guess_with("guests = True"))
     environment = _without_checkout() | {"FAILOVER_ROOMS": str(folder / "rooms")}
     pipes: dict[str, Any] = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}

@@ -88,7 +88,7 @@ def test_packed_hexhold_runs_the_showcase(hexhold, tmp_path):
     assert (len(figures["kills"]), figures["lost"], figures["doubled"]) == (1, 0, 0)
 
 
-def test_the_readme_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
+def test_the_guessing_game_runs_when_packed_with_its_data_and_its_page_for_guests(tmp_path):
     source = readme.guess_with("guests = True", "guest_page = 'page'", on_word=FETCH_GUEST_FILES)
     (tmp_path / "guess.py").write_text(GREETING + source, encoding="utf-8")
     (tmp_path / "page").mkdir()

@@ -141,6 +141,8 @@ def test_pyright_accepts_the_examples_and_catches_the_same_mistakes(tmp_path, re
     rules, _, loop, additions = python_blocks("docs/rooms/tutorial.md")
     model, ships = python_blocks("docs/rooms/own-classes.md")
     files = {
+        "server.py": readme.SCRIPT_SERVER,
+        "client.py": readme.SCRIPT_CLIENT,
         "trio_server.py": readme.TRIO_SERVER,
         "guess.py": readme.GUESS,
         "bumpers/own_server.py": readme.OWN_SERVER,

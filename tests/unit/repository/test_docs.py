@@ -32,13 +32,13 @@ SAMPLES = {
     "system/processes/test_host_choice.py": {"rooms/choosing-the-host": 3},
     "system/processes/test_hosting_guide.py": {"hosting/in-process": 2},  # the second: test_bumpers.py
     "system/processes/test_room_examples.py": {
-        "../README": 2,  # the first runs in portable/test_readme_programs.py
         "rooms/asyncio": 1,
         "rooms/bots": 1,
         "rooms/joining": 1,
         "rooms/lobby-and-events": 2,
         "rooms/own-classes": 2,
         "rooms/porting": 3,  # the first runs in test_bumpers.py
+        "rooms/quickstart": 1,
         "rooms/real-time": 2,
         "rooms/saved-games": 1,
         "rooms/testing": 1,
@@ -46,7 +46,7 @@ SAMPLES = {
         "rooms/updating": 1,
     },
     "system/processes/test_room_physics.py": {"rooms/libraries": 2},  # the first runs in ui/test_room_sprites.py
-    "system/processes/test_script_guide.py": {"hosting/server-script": 2},
+    "system/processes/test_script_guide.py": {"../README": 3},  # the last: portable/test_readme_programs.py
     "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},
 }
 """Maps each test file to the pages whose programs it runs, with the number of programs on each page."""

@@ -1,4 +1,4 @@
-"""Laptops on a `Lan` that play the README's game or Hexhold in a terminal, and lose their link or their power."""
+"""Laptops on a `Lan` that play the guessing game or Hexhold in a terminal, and lose their link or their power."""
 
 from __future__ import annotations
 

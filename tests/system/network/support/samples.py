@@ -21,6 +21,8 @@ READY = "click Ready"
 BIDS, _, PLAY, _ = readme.blocks("docs/rooms/tutorial.md")
 TAG, TAG_TRIO, TAG_LOOP = readme.blocks("docs/low-level/tutorial.md")
 PRINTED = {
+    "server.py": readme.SCRIPT_SERVER,
+    "client.py": readme.SCRIPT_CLIENT,
     "trio_server.py": readme.TRIO_SERVER,
     "guess.py": readme.GUESS,
     "bumpers/own_server.py": readme.OWN_SERVER,
@@ -49,6 +51,7 @@ class Sample:
 
 
 SAMPLES = {
+    "script": Sample("client.py", started="Gold", moved="(?s)Gold.*Gold.*Gold"),
     "trio": Sample("trio_server.py", started=r"Turn \d", moved=r"Turn \d"),
     "guess": Sample("guess.py", started="Guess a number", move="0", moved="Higher"),
     "own-server": Sample("bumpers/own_server.py", has_window=True, started="\nBen\n"),
