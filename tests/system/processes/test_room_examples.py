@@ -191,13 +191,6 @@ def test_the_guide_prints_what_it_shows(tutorial, program, output, monkeypatch):
     assert run(tutorial, "-W", "error", "-c", program) == output
 
 
-def test_the_porting_guide_quotes_the_example():
-    """`test_bumpers.py` plays it."""
-    for block, name in zip(blocks("docs/rooms/porting.md")[1:], ("rules", "window"), strict=True):
-        source = (EXAMPLES / "bumpers" / f"{name}.py").read_text(encoding="utf-8")
-        assert block in source
-
-
 TALLY = Path(__file__).parent / "programs" / "tally_room.py"
 
 

@@ -29,6 +29,7 @@ SAMPLES = {
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
+    "system/processes/test_bumpers.py": {"rooms/porting": 1},
     "system/processes/test_host_choice.py": {"rooms/choosing-the-host": 3},
     "system/processes/test_hosting_guide.py": {"hosting/in-process": 2},  # the second: test_bumpers.py
     "system/processes/test_room_examples.py": {
@@ -37,7 +38,6 @@ SAMPLES = {
         "rooms/joining": 1,
         "rooms/lobby-and-events": 2,
         "rooms/own-classes": 2,
-        "rooms/porting": 3,  # the first runs in test_bumpers.py
         "rooms/quickstart": 1,
         "rooms/real-time": 2,
         "rooms/saved-games": 1,
