@@ -51,7 +51,7 @@ class Room(Generic[View, Lobby, Live]):
     Call `poll` once per frame. It returns the new events, and updates `view`, `lobby`, `phase`, `players` and
     `result`. Getting a `Reply`'s result updates them too, even from a callback in another thread, so a game that
     does this should read `view` only once per frame. No method blocks, except `close`, `leave`, and `poll` with a
-    timeout. Any thread may send moves.
+    timeout. With `stored` variables, any `poll` can wait 50 ms for a running move. Any thread may send moves.
 
     In annotations, write `Room[YourView]`, `Room[YourView, YourLobby]` or `Room[YourView, YourLobby, YourLive]`.
     """

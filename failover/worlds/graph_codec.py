@@ -263,7 +263,11 @@ class GraphCodec(WorldCodec):
             raise
 
     def _dropping(self, saved: SavedWorld, on_drop: OnDrop) -> OnDrop | None:
-        """Only a new version may drop a stored variable. With the same one, this program may be out of date."""
+        """Return `on_drop` if this program may discard saved variables that it does not list, and otherwise None.
+
+        That takes a higher version than the save's. With the same version, this program may be an outdated copy
+        that lacks a `stored` entry, and discarding the variable would lose the other players' data.
+        """
         return on_drop if saved.version < self.model.version else None
 
     def _check_root(self, state: object) -> None:

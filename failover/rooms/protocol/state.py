@@ -156,9 +156,16 @@ class RoomState:
     constants: bytes = b""
     """What the names of the constants in `game` stood for on the host that wrote it, if that host recorded it."""
     branch: bytes = b""
-    """Identifies the line of streamed states to which this one belongs, if the host streams; see `streamed`."""
+    """If the host streams, an ID for the states that it has produced since it last started from a committed one.
+
+    Hosts can reuse revisions, so a streamed state continues this one only if it has the same ID; see `streamed`.
+    """
     input_revision: int = 0
-    """The last streamed tick that changed `inputs`. Those can return to their old values within one change."""
+    """The revision of the last streamed tick that changed `inputs`.
+
+    One committed change covers many ticks. A key can be pressed and released within it, so comparing `inputs`
+    before and after would miss that the player has played.
+    """
     server_id: bytes = b""
     """Identifies the run of a server script that has last loaded the world, unless that has failed."""
     server_failure: str = ""

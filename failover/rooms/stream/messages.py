@@ -70,7 +70,7 @@ class Report(NamedTuple):
     rate: int
     """How many bytes a second the host may send."""
     bases: tuple[int, ...]
-    """The keys of the receiver's newest `Bases`."""
+    """The keys of the newest states that the receiver holds, against which the host may encode its next delta."""
 
     def encode(self) -> bytes:
         """Return the message."""

@@ -122,7 +122,10 @@ class GlobalsWatch:
 
     @contextmanager
     def watching(self) -> Iterator[None]:
-        """Surround a call in a test. Raises UsageError or issues a warning if it changes a variable."""
+        """Detect whether the block changes a global or a class attribute, which the next host would not receive.
+
+        Tests run each call of the rules in this block. A change raises UsageError or issues a warning.
+        """
         self.refresh()
         yield
         changes = self.changes()

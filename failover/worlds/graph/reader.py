@@ -115,7 +115,7 @@ class _Reader:
     def __init__(self, catalog: Catalog, deadline: Deadline, static: Loaded | None = None) -> None:
         self._static = static
         self._static_rows: dict[int, int] = {}
-        """For each row that stands for a static object, that object's own row."""
+        """Maps each row that refers to a static object to that object's row in the separate, static encoding."""
         self._catalog = catalog
         self._deadline = deadline
         self._objects: list[Any] = []
