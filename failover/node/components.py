@@ -176,6 +176,7 @@ class Components:
             stalls=self.stalls,
             continuation=self.continuation,
             missing_voters=lambda: self.host_changes.missing_voters(self.links.reachable),
+            reachable=self.links.reachable,
             name_of=lambda member: self.directory.info(member).sanitized().name,
         )
         trust = KeyTrust(context)

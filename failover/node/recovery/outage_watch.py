@@ -49,6 +49,7 @@ BACKLOG_S = 0.5
 RELAY_SILENT_S = 3.0
 """The relay is pinged every second during a countdown, so this allows for one lost ping."""
 UNEXPLAINED = "moves are not being confirmed. Check each computer's disk and network"
+UNREACHABLE = "waiting for {} to reconnect"
 SLOW_LINK = "{} is still receiving the game over a slow connection"
 
 ListNetworks = Callable[[bool], Awaitable[Networks | None]]
@@ -81,6 +82,7 @@ class OutageWatch:
         stalls: StallWatch | None = None,
         continuation: Continuation | None = None,
         missing_voters: Callable[[], tuple[str, ...]] = tuple,
+        reachable: Callable[[frozenset[MemberId]], frozenset[MemberId]] = frozenset,
         name_of: Callable[[MemberId], str] = short,
     ) -> None:
         self._context = context
@@ -92,6 +94,7 @@ class OutageWatch:
         self._stalls = stalls or StallWatch(context)
         self._continuation = continuation
         self._missing_voters = missing_voters
+        self._reachable = reachable
         self._name_of = name_of
         self._is_started = False
         self._delay_s: float | None = None
@@ -160,7 +163,20 @@ class OutageWatch:
         if catching_up:
             name = self._name_of(catching_up[0])
             return Outage((name,), self.is_offline, problem=SLOW_LINK.format(f"{name}'s computer"))
+        if unreachable := self._unreachable_voters():  # long timeouts report the quorum loss only after the stall
+            return Outage(unreachable, self.is_offline, problem=UNREACHABLE.format(", ".join(unreachable)))
         return Outage((), self.is_offline, problem=UNEXPLAINED)
+
+    def _unreachable_voters(self) -> tuple[str, ...]:
+        """Return the names of the unreachable voters, if the others are too few to elect a leader."""
+        view = self._engine.view
+        if view.leader is not None or view.membership is None:
+            return ()
+        voters = view.membership.all_voters
+        reachable = self._reachable(voters)
+        if view.membership.has_quorum(reachable):
+            return ()
+        return tuple(map(self._name_of, sorted(voters - reachable)))
 
     def _decide(self, *, lost_entries: int, can_begin: bool) -> float | Wait | None:
         if self._delay_s is None:

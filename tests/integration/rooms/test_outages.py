@@ -431,3 +431,16 @@ def test_an_invalid_delay_is_refused(value):
 
     with pytest.raises(failover.UsageError, match=r"Hasty\.continue_after_s must be None, or from 3 to"):
         LocalRoom(Hasty, TWO)
+
+
+async def test_a_lost_voter_is_named_even_if_the_elections_take_longer_than_a_stall(party):
+    settings = failover.Settings(timing=failover.Timing(promise_s=3.0, promise_max_s=3.0))
+    ada = await party.open(Diary, "Ada", settings=settings)
+    ben = await party.open(Diary, "Ben", ada.room.code, settings=settings)
+    await trio.sleep(2)
+    await ada.room.start()
+    await trio.sleep(2)
+    party.air.cut.add(ben.transport.address)
+    ada.room.send(Diary.write, "pending")
+    await ada.until(lambda room: room.prompt and room.prompt.find("alone"))
+    assert {str(each) for each in ada.seen(Paused)} == {"The game is paused: waiting for Ben to reconnect."}
