@@ -58,6 +58,8 @@ log = logging.getLogger("failover")
 
 LOG_END_EXPIRY_S = 5.0
 """A member that has not announced the end of its log for this many seconds no longer counts as a survivor."""
+ONLY_COPY = "; the game that it had before rejoining is saved in "
+"""Separates the reason for a refusal to continue alone from the path of the archive."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -247,7 +249,7 @@ class Generations:
         """
         reason = core.recovery_blocker(now)
         if reason and self._only_copy is not None:
-            reason += f"; the game that it had before rejoining is saved in {self._only_copy}"
+            reason += f"{ONLY_COPY}{self._only_copy}"
         if self.is_switching:
             reason = "it is already starting or joining another generation"
         if reason:

@@ -11,6 +11,7 @@ import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.game_search import GameSearch, search_of
+from failover.node.recovery.generations import ONLY_COPY
 from failover.node.runtime.signals import Poller, Signal
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
@@ -26,6 +27,7 @@ TRY_CURRENT_CODE = "If others are still playing, reopen the game on this compute
 """A kick revokes the code. If all known members have gone too, only the new code leads to the game."""
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
+CANNOT_CONTINUE = "You cannot continue alone now."
 STILL_CONNECTED = "You cannot continue alone, because other players are still connected or have only just left."
 REFUSALS = {
     "there is a host": STILL_CONNECTED,
@@ -34,7 +36,7 @@ REFUSALS = {
     "its membership is ending": "You cannot continue alone, because you are leaving this game.",
     "joining another generation": "The game is already resuming.",
 }
-"""The player's version of each refusal of `Member.continue_alone`, by the end of its message."""
+"""The player's version of each refusal of `Member.continue_alone`, by the end of its reason."""
 
 
 class Connectivity:
@@ -240,10 +242,11 @@ async def _continue_alone(member: Member[RoomView]) -> None:
     try:
         await member.continue_alone(accept_loss=True)
     except failover.Refused as error:
-        for ending, sentence in REFUSALS.items():
-            if str(error).endswith(ending):
-                raise failover.Refused(sentence) from error
-        raise  # the message names the archive that has the player's game
+        reason, _, archive = str(error).partition(ONLY_COPY)
+        sentence = next((text for ending, text in REFUSALS.items() if reason.endswith(ending)), CANNOT_CONTINUE)
+        if archive:
+            sentence += f" Your earlier game is saved in {archive}"
+        raise failover.Refused(sentence) from error
 
 
 def _describe_obstacle(obstacle: str) -> str:

@@ -138,7 +138,7 @@ async def test_the_copy_of_a_returning_player_is_listed_until_the_game_has_arriv
     assert len(saved_rooms(Diary, given_up=True)) == host_fails
     if host_fails:
         ben = await party.open(Diary, "Ben", ben.room.code)
-        with pytest.raises(Refused, match=r"is saved in .*archive"):
+        with pytest.raises(Refused, match=r"^You cannot .* yet\. Your earlier game is saved in .*archive"):
             await ben.room.continue_alone()
         assert lines(await party.open(Diary, "Ben", saved_rooms(Diary, given_up=True)[0])) == ["Ben: shared"]
 
