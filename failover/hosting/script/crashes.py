@@ -3,7 +3,7 @@
 In many servers, a player's thread ends with an exception whenever that player disconnects. So only two kinds of
 threads count: the main one, and one that saves and is older than the first connection, such as a physics loop.
 
-An asyncio task counts if it keeps saving, has not asked for a player, and no other task retrieves its exception.
+An asyncio task counts if it keeps saving, serves no single player, and no other task retrieves its exception.
 Once there are players, it must also have failed for another reason than a closed connection.
 """
 
@@ -50,7 +50,7 @@ class CrashWatch:
         task = _current_task()
         if task is not None and task not in self._player_tasks:
             count = self._task_saves[task] = self._task_saves.get(task, 0) + 1
-            if count == LOOP_SAVES_MIN:
+            if count == LOOP_SAVES_MIN and not _reads_stream(task):
                 task.add_done_callback(lambda _: task.get_loop().call_later(RETRIEVAL_S, self._check_task, task))
 
     def record_player_lookup(self) -> None:
@@ -91,6 +91,13 @@ class CrashWatch:
             if not (has_had_players and _CONNECTION_ERROR.search(type(error).__name__)):
                 traceback.print_exception(error)
                 self._on_crash(error)
+
+
+def _reads_stream(task: asyncio.Task[Any]) -> bool:
+    """Recognize a handler of `asyncio.start_server`, which often fails in its parser when its player quits."""
+    frame = getattr(task.get_coro(), "cr_frame", None)
+    reader_class = sys.modules["asyncio"].StreamReader
+    return frame is not None and any(type(each) is reader_class for each in frame.f_locals.values())
 
 
 def _current_task() -> asyncio.Task[Any] | None:

@@ -21,6 +21,7 @@ class ConnectionClosedError(Exception):
         ("loop", ZeroDivisionError(), True),
         ("loop", ConnectionClosedError(), False),
         ("handler", ValueError(), False),
+        ("stream handler", ValueError(), False),
         ("awaited", ValueError(), False),
         ("brief", ValueError(), False),
     ],
@@ -33,7 +34,7 @@ def test_only_a_failed_game_loop_is_a_crash(monkeypatch, kind, error, is_crash):
     watch = CrashWatch(reported.append)
     watch.record_connection()
 
-    async def save_and_fail():
+    async def save_and_fail(reader):
         if kind == "handler":
             watch.record_player_lookup()
         for _ in range(1 if kind == "brief" else 100):
@@ -41,7 +42,7 @@ def test_only_a_failed_game_loop_is_a_crash(monkeypatch, kind, error, is_crash):
         raise error
 
     async def main():
-        task = asyncio.create_task(save_and_fail())
+        task = asyncio.create_task(save_and_fail(asyncio.StreamReader() if kind == "stream handler" else None))
         with suppress(ValueError):
             await (task if kind == "awaited" else asyncio.wait([task]))
         for _ in range(5):
