@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import Literal
 
 from failover import BadSettings, FailoverError, Prompt, Unreachable, UsageError
+from failover.hosting import Hosting
 from failover.rooms import Reply, SavedRoom
 from failover.ui.launcher import Launcher, OpenGame, Target
 
@@ -82,6 +83,9 @@ class StartModel:
         prompt = game.prompt if self._launcher.has_server else None
         if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
             self.prompt = prompt
+            if isinstance(game, Hosting) and game._room.is_closed:  # `Hosting.is_closed` would need a poll
+                self._fail(self.place, prompt.text)
+                self.saved = self._launcher.list_saved()
             return None
         self._opening = None
         self.cancel()

@@ -89,12 +89,12 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
     return opened
 
 
-def _wait_for_server(model: StartModel) -> OpenGame:
+def _wait_for_server(model: StartModel) -> OpenGame | None:
     lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
     _keyboard.send_lines_to(lines.put)
     _write("The game has no server yet. Press Ctrl+C to go back.")
     printed = ""
-    while (opened := model.poll()) is None:
+    while (opened := model.poll()) is None and model.progress:
         text = _describe_prompt(model.prompt)
         if _without_countdown(text) != printed:
             printed = _without_countdown(text)

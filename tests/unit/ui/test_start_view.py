@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from failover import BadTicket, Choice, Prompt, Unreachable, UsageError
+from failover.hosting import Hosting
 from failover.rooms import SavedRoom
 from failover.ui import StartModel, Theme
 from failover.ui.start_view import StartView
@@ -153,6 +154,17 @@ def test_a_game_with_a_server_script_waits_for_its_server_with_the_prompt(answer
     window.view.on_key("return")
     assert window.draw() is (game if answer == "alone" else None)
     assert game.close.called == (answer == "back")
+
+
+def test_a_kick_during_the_wait_for_a_server_ends_the_wait():
+    window = Window(saved=["Cyn"])
+    window.has_server = True
+    game = Mock(Hosting, _room=Mock(is_closed=True), prompt=Prompt("You were removed.", (), None, is_urgent=True))
+    window.click("saved 0")
+    window.opening.set_result(game)
+    assert window.draw() is None
+    assert (window.model.progress, window.model.error) == ("", "You were removed.")
+    assert game.close.called
 
 
 def test_any_saved_game_opens_with_one_click_even_without_a_name():
