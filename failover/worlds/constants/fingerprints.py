@@ -44,6 +44,13 @@ class Fingerprint(NamedTuple):
         """Both kinds of traits."""
         return _traits(self.labels) | _traits(self.numbers)
 
+    @property
+    def ordered_contents(self) -> bytes:
+        """Like `contents`, but for a function also the order of its names and numbers, which its bytecode uses."""
+        if self.class_name == _hash("function")[:_TRAIT_SIZE]:
+            return self.contents + self.labels + self.numbers
+        return self.contents
+
     def similarity(self, other: Fingerprint) -> tuple[bool, int, int]:
         """Return a value that is greater the more likely it is that one is an edited version of the other."""
         return (

@@ -102,5 +102,5 @@ def _are_traits_exchanged(old: Sequence[Fingerprint], new: Sequence[Fingerprint]
 def _indexes_by_contents(entries: Sequence[Fingerprint]) -> defaultdict[bytes, list[int]]:
     indexes = defaultdict(list)
     for at, entry in enumerate(entries):
-        indexes[entry.contents].append(at)
+        indexes[entry.ordered_contents].append(at)
     return indexes

@@ -84,6 +84,14 @@ FOLLOWED = {
     "alias of a name": ("FIRST = held = B = Level(2); A = Level(1)", "FIRST = A = Level(1); held = B = Level(2)"),
     "enum members": (table("[Suit.A, Suit.B]", 1), table("[Suit.B, Suit.C]", 0)),
     "lambdas": (table("[lambda x: x + 1, lambda x: x - 1]", 1), table("[lambda x: x - 1, lambda x: x + 1]", 0)),
+    "lambdas with other operands": (
+        table("[lambda x: x.a - x.b, lambda x: x.b - x.a]", 1),
+        table("[lambda x: x.b - x.a, lambda x: x.a - x.b]", 0),
+    ),
+    "lambdas with other factors": (
+        table("[lambda x: 2 * x + 3, lambda x: 3 * x + 2]", 1),
+        table("[lambda x: 3 * x + 2, lambda x: 2 * x + 3]", 0),
+    ),
     "partials": (table("[partial(max, 1), partial(max, 2)]", 1), table("[partial(max, 2)]", 0)),
     "copies edited, and a new card": (table("cards('H H A')", 1), table("cards('H2 H2 A C')", 1)),
     "keys outrank shifted costs": (
