@@ -93,7 +93,7 @@ class Identities:
         self._recorded = {catalog.constants[key]: each for key, each in values.items() if self._needs_record(each)}
         """The constants whose stored name may come to mean something else, by their encoded `FormName`."""
         self._identity = lru_cache(None)(self._new_identity)
-        self._encoded = lru_cache(4)(self._encode)
+        self._encoded = lru_cache(4)(self._encode_used)
         self.resolver_untrusted = lru_cache(4)(self._new_resolver_untrusted)
 
     def digest(self) -> str:
@@ -143,6 +143,24 @@ class Identities:
             is_distinctive,
             sorted(namesakes.difference(names)),
         )
+
+    def _encode_used(self, forms: frozenset[bytes]) -> bytes:
+        for form in sorted(forms):
+            value = self._recorded[form]
+            if type(value) is FunctionType and not self.names[id(value)]:
+                self._warn_if_ambiguous(value)
+        return self._encode(forms)
+
+    def _warn_if_ambiguous(self, function: FunctionType) -> None:
+        """A fingerprint omits nested code, such as a generator expression, so a reader cannot notice a swap."""
+        fingerprint = self.fingerprints[id(function)]
+        for table in self.indexes[id(function)]:
+            entries = zip(self.catalog.tables[table], self.tables[table], strict=True)
+            if any(each is not function and other == fingerprint for each, other in entries):
+                self.notices.warn(
+                    f"a saved room cannot distinguish some functions in {_short(table)}, so reordering "
+                    f"{_short(table)} would swap them; put them in a dict with named keys"
+                )
 
     def _encode(self, forms: frozenset[bytes]) -> bytes:
         values = [self._recorded[each] for each in sorted(forms)]

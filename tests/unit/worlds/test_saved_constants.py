@@ -278,6 +278,19 @@ def test_a_peer_may_have_another_python(program, python):
     assert game.schema.load(saved) == [game.held]
 
 
+@pytest.mark.parametrize(
+    ("entries", "key", "warns"),
+    [
+        ("[lambda x: sum(u.hp for u in x), lambda x: sum(u.gold for u in x)]", 0, True),
+        ("[lambda x: sum(u.hp for u in x), lambda x: sum(u.gold for u in x), lambda x: x]", 2, False),
+        ("dict(a=lambda x: sum(u.hp for u in x), b=lambda x: sum(u.gold for u in x))", "a", False),
+    ],
+)
+def test_storing_a_lambda_that_only_its_index_identifies_warns(program, caplog, entries, key, warns):
+    program(table(entries, key)).save()
+    assert ("reordering TABLE would swap them" in caplog.text) == warns
+
+
 def test_a_save_is_refused_if_its_lambdas_were_edited_and_swapped(program):
     old = program(table("[lambda hp: hp + 1000, lambda hp: hp - 2500]", 0))
     new = program(table("[lambda hp: max(0, hp - 2500), lambda hp: min(100, hp + 1000)]", 1))
