@@ -405,6 +405,6 @@ def _has_played(person: Person, since: float) -> bool:
 
 def _was_turned_away(person: Person) -> bool:
     """Return whether the person has tried to return, and has been refused."""
-    if person.is_running:  # the reason stays on the start screen, or in the prompt of the person's own copy
-        return "you were removed" in person.screen.get("prompt", "").lower()
+    if person.is_running:  # a kick in another copy of the game leaves the person's own copy open
+        return "you were removed" in person.screen.get("prompt", "")
     return person.records[-1]["kind"] == "refused"
