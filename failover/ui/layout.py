@@ -115,7 +115,7 @@ class Style:
         return shortened
 
     def wrap(self, text: str, width: float, size: float = TEXT_SIZE) -> list[str]:
-        """Break a text into lines between words, or within a word that is too long for one line."""
+        """Break a string into lines between words, or within a word that is too long for one line."""
         lines = [""]
         for word in re.findall(r"\s*\S+", text):
             is_too_long = self.width_of(word, size) > width

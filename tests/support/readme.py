@@ -25,7 +25,7 @@ def write_script_game(folder: Path) -> None:
 
 
 def guess_with(*attributes: str, on_word: str = "") -> str:
-    """Return the guessing game with more class attributes, and with code to run for a line that is no number."""
+    """Return the guessing game with more class attributes, and with code for a line that is not a number."""
     program = GUESS
     for line in attributes:
         program = program.replace("    min_players", f"    {line}\n    min_players")

@@ -16,7 +16,7 @@ def request(headers, target="/"):
 
 
 def forwarded(data, read_size):
-    """Return what reaches the server if the library reads so many bytes at a time."""
+    """Return what reaches the server if the library reads a limited number of bytes at a time."""
     check = OriginCheck(LISTED)
     for at in range(0, len(data), read_size):
         if not check.allows(data[at : at + read_size]):
