@@ -9,7 +9,6 @@ from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
 from failover.hosting.addresses import LOOPBACK
-from failover.hosting.carrier.callers import Endpoint
 from failover.hosting.carrier.packets import READ_SIZE
 
 LISTENING_PORTS = range(20_000, 32_000)
@@ -65,7 +64,7 @@ def bind_random_pair(
     raise OSError(f"no loopback port from {ports[0]} to {ports[-1]} is free")
 
 
-def waiting_datagrams(udp: socket.socket) -> Iterator[tuple[bytes, Endpoint]]:
+def waiting_datagrams(udp: socket.socket) -> Iterator[tuple[bytes, tuple[str, int]]]:
     """Yield the datagrams that have arrived, with their senders.
 
     On a busy computer, the event loop can turn less often than a game sends. Reading only one datagram in each

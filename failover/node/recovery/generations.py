@@ -38,6 +38,7 @@ from failover.node.bootstrap.history_notes import (
 from failover.node.bootstrap.rejoin import NOTE_PAST_GENERATIONS, NOTE_VOTES_FROM, finish_rejoin, only_copy
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.divergence import DivergenceCheck
+from failover.node.recovery.interruption import ONLY_COPY
 from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.trio_tools import ki_protected
@@ -58,8 +59,6 @@ log = logging.getLogger("failover")
 
 LOG_END_EXPIRY_S = 5.0
 """A member that has not announced the end of its log for this many seconds no longer counts as a survivor."""
-ONLY_COPY = "; the game that it had before rejoining is saved in "
-"""Separates the reason for a refusal to continue alone from the path of the archive."""
 
 
 @dataclass(frozen=True, slots=True)

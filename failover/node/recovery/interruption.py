@@ -22,6 +22,8 @@ LABELS: dict[ChoiceName, str] = {
 REJOIN_LOSS = "You give up all moves made in this copy since the split."
 """It has no count, because the copy may keep running while the player decides."""
 UNVERIFIED_LOSS = "You give up this whole copy for a game that may be unrelated."
+ONLY_COPY = "; the game that it had before rejoining is saved in "
+"""Separates the reason for a refusal to continue alone from the path of the archive."""
 
 
 @dataclass(frozen=True, slots=True)

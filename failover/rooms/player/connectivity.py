@@ -11,7 +11,7 @@ import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.game_search import GameSearch, search_of
-from failover.node.recovery.generations import ONLY_COPY
+from failover.node.recovery.interruption import ONLY_COPY
 from failover.node.runtime.signals import Poller, Signal
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
