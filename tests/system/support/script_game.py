@@ -121,6 +121,22 @@ class ScriptGame(ExitStack):
         return player
 
 
+def exchange_datagram(player, data):
+    """Return the server's answer, which UDP can lose."""
+
+    def attempt():
+        udp.sendto(data, player.address)
+        try:
+            return udp.recv(65_536)
+        except TimeoutError:
+            return None
+
+    with socket.socket(type=socket.SOCK_DGRAM) as udp:
+        udp.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 256_000)
+        udp.settimeout(0.5)
+        return wait_for(attempt, "a datagram")
+
+
 def wait_until_safe(*players):
     """Wait until the game would survive a crash, and with three players also a lost link. Return the host."""
 

@@ -14,7 +14,14 @@ import pytest
 from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.program import Program
-from tests.system.support.script_game import PROGRAMS, Client, ScriptGame, wait_until_gone, wait_until_hosting
+from tests.system.support.script_game import (
+    PROGRAMS,
+    Client,
+    ScriptGame,
+    exchange_datagram,
+    wait_until_gone,
+    wait_until_hosting,
+)
 
 
 @pytest.fixture
@@ -26,22 +33,6 @@ def game(relaxed_timing):
 @pytest.fixture
 def process_table(require):
     require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
-
-
-def exchange_datagram(player, data):
-    """Return the server's answer, which UDP can lose."""
-
-    def attempt():
-        udp.sendto(data, player.address)
-        try:
-            return udp.recv(65_536)
-        except TimeoutError:
-            return None
-
-    with socket.socket(type=socket.SOCK_DGRAM) as udp:
-        udp.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 256_000)
-        udp.settimeout(0.5)
-        return wait_for(attempt, "a datagram")
 
 
 @pytest.mark.usefixtures("process_table")

@@ -1,6 +1,7 @@
 """Writes a replay and a storage file with this version of Hexhold, as compatibility fixtures for `data/`.
 
-Run `python -m tests.unit.demo_game.programs.make_game FOLDER` at the release commit.
+Run `python -m tests.unit.demo_game.programs.make_game FOLDER` at the release commit. Each run plays another game.
+`test_released.py` needs Ada to survive one more round, so run it again if she does not.
 """
 
 from __future__ import annotations
@@ -110,5 +111,7 @@ async def write_storage(path: Path) -> None:
 
 
 if __name__ == "__main__":
-    write_replay(Path(sys.argv[1]) / "replay.hexhold")
-    trio.run(write_storage, Path(sys.argv[1]) / "game.db")
+    folder = Path(sys.argv[1])
+    folder.mkdir(parents=True, exist_ok=True)
+    write_replay(folder / "replay.hexhold")
+    trio.run(write_storage, folder / "game.db")
