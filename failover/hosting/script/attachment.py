@@ -335,9 +335,16 @@ class _ChildHost(ServerHost):
         """Connecting to find out would look like a player, and a client's first datagram must not be lost."""
         began = time.monotonic()
         try:
-            process = psutil.Process()
-            while not any(each.laddr and each.laddr.port == self._port for each in process.net_connections()):
+            while self._port not in _own_ports():
                 time.sleep(LISTEN_POLL_S + (time.monotonic() - began) / 20)
         except (OSError, psutil.Error):
             time.sleep(ASSUMED_LISTENING_S)
         self._send(messages.Listening(self._port))
+
+
+def _own_ports() -> set[int]:
+    if sys.platform != "win32":
+        return {each.laddr.port for each in psutil.Process().net_connections() if each.laddr}
+    # Wine reports process 0 for a socket that has transferred no data, and a TCP listener never transfers any.
+    listeners = [each for each in psutil.net_connections() if not each.raddr and each.pid in (0, os.getpid())]
+    return {each.laddr.port for each in listeners if each.laddr}
