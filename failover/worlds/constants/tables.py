@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import chain
 
 from failover.worlds.constants.fingerprints import Fingerprint
@@ -19,11 +19,11 @@ class TableEdit:
         """The new index of each entry with unchanged contents, by its old index."""
         self.guessed: set[int] = set()
         """The old indexes of equal entries whose number has changed, so that only position distinguishes them."""
-        new_indexes = _indexes_by_contents(new)
-        for contents, indexes in _indexes_by_contents(old).items():
-            self._pair_equal(indexes, new_indexes[contents])
-        self._vanished = set(range(len(old))) - self.unchanged.keys()
-        self._appeared = set(range(len(new))) - set(self.unchanged.values())
+        self._vanished = set(range(len(old)))
+        self._appeared = set(range(len(new)))
+        # Swapping a function's operands is an edit only if no exact copy of the function remains.
+        self._pair_by(lambda entry: entry.ordered_contents)
+        self._pair_by(lambda entry: entry.contents)
         self._is_rearranged = len(old) != len(new) or any(at != to for at, to in self.unchanged.items())
         # Entries that are numbered by their positions have new contents after reordering, but no new traits.
         if self._vanished and _are_traits_exchanged(old, new):
@@ -56,6 +56,14 @@ class TableEdit:
         """Return whether a current entry is closer to some other old entry than to the one at `index`."""
         own = entry.similarity(self.old[index])
         return any(entry.similarity(each) > own for each in self.old)
+
+    def _pair_by(self, key: Callable[[Fingerprint], bytes]) -> None:
+        """Pair the remaining entries that have equal keys."""
+        new_indexes = _group_indexes(self.new, self._appeared, key)
+        for value, indexes in _group_indexes(self.old, self._vanished, key).items():
+            self._pair_equal(indexes, new_indexes[value])
+        self._vanished.difference_update(self.unchanged.keys())
+        self._appeared.difference_update(self.unchanged.values())
 
     def _pair_equal(self, old: list[int], new: list[int]) -> None:
         if len(old) != len(new):
@@ -99,8 +107,10 @@ def _are_traits_exchanged(old: Sequence[Fingerprint], new: Sequence[Fingerprint]
     return before != after and Counter(chain(*before)) == Counter(chain(*after))
 
 
-def _indexes_by_contents(entries: Sequence[Fingerprint]) -> defaultdict[bytes, list[int]]:
-    indexes = defaultdict(list)
-    for at, entry in enumerate(entries):
-        indexes[entry.ordered_contents].append(at)
-    return indexes
+def _group_indexes(
+    entries: Sequence[Fingerprint], indexes: set[int], key: Callable[[Fingerprint], bytes]
+) -> defaultdict[bytes, list[int]]:
+    groups = defaultdict(list)
+    for at in sorted(indexes):
+        groups[key(entries[at])].append(at)
+    return groups

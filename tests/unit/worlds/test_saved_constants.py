@@ -88,6 +88,10 @@ FOLLOWED = {
         table("[lambda x: x.a - x.b, lambda x: x.b - x.a]", 1),
         table("[lambda x: x.b - x.a, lambda x: x.a - x.b]", 0),
     ),
+    "lambda moved, and its operands swapped": (
+        table("[lambda x: x.a + x.b, lambda x: x.a - x.b]", 0),
+        table("[lambda x: x.a - x.b, lambda x: x.b + x.a]", 1),
+    ),
     "lambdas with other factors": (
         table("[lambda x: 2 * x + 3, lambda x: 3 * x + 2]", 1),
         table("[lambda x: 3 * x + 2, lambda x: 2 * x + 3]", 0),
