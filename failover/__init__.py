@@ -19,6 +19,7 @@ or `start_member` if it has any other main loop. The source is organized as foll
     settings.py, events.py, errors.py, ids.py    settings, events, exceptions and id types
     messages.py        the messages that members exchange
 
+    util/              helpers for trio, threads and operating systems
     encoding/          serialization of typed values
     raft/              the consensus algorithm, without I/O
     storage/           durable storage of the log, votes and snapshots
@@ -108,11 +109,11 @@ from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import ServeHung, ServeReturned
 from failover.node.hosting.watchdog_command import freeze_support
 from failover.node.membership.presence import MemberPresence
-from failover.node.recovery.generations import Loss
+from failover.node.recovery.forks.generations import Loss
+from failover.node.recovery.forks.reopening import run_member
 from failover.node.recovery.interruption import Interruption, Outage
-from failover.node.recovery.outage_watch import OutageWatch
+from failover.node.recovery.pauses.outage_watch import OutageWatch
 from failover.node.recovery.prompt import Choice, Prompt
-from failover.node.recovery.reopening import run_member
 from failover.node.requests.host_session import Request
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings

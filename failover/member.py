@@ -41,14 +41,13 @@ from failover.node.hosting.host import Host
 from failover.node.hosting.server_runner import Serve
 from failover.node.membership.presence import MemberPresence
 from failover.node.node import Node
-from failover.node.recovery.generations import Loss
-from failover.node.recovery.outage_watch import OutageWatch
+from failover.node.recovery.forks.generations import Loss
+from failover.node.recovery.pauses.outage_watch import OutageWatch
 from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.event_queue import EventQueue, EventReader
 from failover.node.runtime.fitness import Fitness
 from failover.node.runtime.opened_transport import wrap_transport
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.settings import Settings
 from failover.state.application import Application, application_id_of
 from failover.state.cluster_info import Invite, open_invites
@@ -56,6 +55,7 @@ from failover.state.log_records import CloseInvite, RemoveMember
 from failover.state.state_machine import StateMachine, View, WitnessMachine
 from failover.state.versions import versions_of
 from failover.storage.contract import Storage
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group

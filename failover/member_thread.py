@@ -35,13 +35,11 @@ from failover.node.discovery.shared_codes import Invitation
 from failover.node.discovery.short_codes import CODE_S
 from failover.node.hosting.host import Host
 from failover.node.membership.presence import MemberPresence
-from failover.node.recovery.generations import Loss
-from failover.node.recovery.reopening import run_member
+from failover.node.recovery.forks.generations import Loss
+from failover.node.recovery.forks.reopening import run_member
 from failover.node.requests.unreliable import Unreliable, check_unreliable
-from failover.node.runtime.call_result import CallResult, is_in_asyncio
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.fitness import Fitness
-from failover.node.runtime.loop_thread import LoopThread
 from failover.node.runtime.surroundings import Surroundings
 from failover.node.status import Status
 from failover.settings import Settings
@@ -49,6 +47,8 @@ from failover.state.cluster_info import Invite
 from failover.state.state_machine import StateMachine, View
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
+from failover.util.call_result import CallResult, is_in_asyncio
+from failover.util.loop_thread import LoopThread
 
 log = logging.getLogger("failover")
 

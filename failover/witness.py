@@ -19,11 +19,11 @@ from failover.member import Member, open_member
 from failover.net.sockets import Transport
 from failover.node.hosting.host import Host
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected
 from failover.node.status import Status
 from failover.settings import Settings
 from failover.state.state_machine import WitnessMachine
 from failover.storage.contract import Storage
+from failover.util.trio_tools import ki_protected
 
 
 @ki_protected

@@ -22,7 +22,7 @@ from failover.net.relay.names import RelayName
 from failover.net.sockets import UdpTransport
 from failover.node.discovery.relay_lookup import RelayProbe, probe, resolve
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 ALL_IPV4 = "0.0.0.0"  # noqa: S104  # the checks must use the same interfaces as a game
 ECHO_TIMEOUT_S = 1.0

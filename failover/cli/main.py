@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import click
 
 from failover import __version__, freeze_support
-from failover.node.runtime.portability import stdout_is_classic_console
+from failover.util.portability import stdout_is_classic_console
 
 
 class Entry(NamedTuple):

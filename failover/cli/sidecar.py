@@ -19,11 +19,11 @@ import trio
 import failover
 from failover.cli.log_options import configure_logging, log_options
 from failover.net.relay import names
-from failover.node.runtime.portability import decode_text
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
 from failover.state.application import checked_application_id
 from failover.state.cluster_info import MEMBERS_MAX
 from failover.storage.scanned_files import retry_if_locked
+from failover.util.portability import decode_text
 
 CLIENTS = {
     "godot4": "failover_client_godot4.gd",

@@ -14,7 +14,7 @@ from rich.text import Text
 from failover.errors import BadTicket
 from failover.ids import short
 from failover.net.tickets import TEXT_SIZE_MAX, Ticket
-from failover.node.runtime.portability import read_text, stdin_is_terminal
+from failover.util.portability import read_text, stdin_is_terminal
 
 
 @click.command()

@@ -23,8 +23,8 @@ from click.core import ParameterSource
 
 from failover.cli import tryout_reaper
 from failover.cli.tryout_terminal import Terminal, read_text
-from failover.node.runtime.portability import shutdown_signals
 from failover.rooms.tryout import PHONE, Tryout
+from failover.util.portability import shutdown_signals
 
 NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay", "Gus", "Hal")
 COLORS = ("cyan", "green", "magenta", "yellow", "bright_blue", "bright_red", "bright_cyan", "bright_green")

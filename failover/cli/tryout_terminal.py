@@ -12,7 +12,7 @@ from typing import Any, cast
 
 import click
 
-from failover.node.runtime.portability import stdin_is_terminal
+from failover.util.portability import stdin_is_terminal
 
 if sys.platform == "win32":
     import msvcrt

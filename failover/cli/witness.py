@@ -23,9 +23,9 @@ from failover.cli.witness_server import TICKETS, WitnessServer
 from failover.cli.witness_tickets import TEXT_MAX, tickets_in
 from failover.errors import BadAddress, BadSettings
 from failover.net.relay.names import RELAY_VARIABLE, parse_list
-from failover.node.runtime.portability import decode_text, read_text, shutdown_signals, stdin_is_terminal
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.settings import Settings
+from failover.util.portability import decode_text, read_text, shutdown_signals, stdin_is_terminal
+from failover.util.trio_tools import open_unwrapping_nursery
 
 TICKETS_VARIABLE = "FAILOVER_TICKETS"
 

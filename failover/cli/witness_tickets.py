@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from failover.net.tickets import TEXT_SIZE_MAX
-from failover.node.runtime.portability import decode_text
+from failover.util.portability import decode_text
 
 TICKETS_MAX = 64
 """Maximum number of tickets that are read from one list, or in one scan of the ticket folder."""

@@ -16,14 +16,14 @@ from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
 from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.effects import StopReason
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session.options import RoomOptions
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 from failover.worlds import SavedWorld
 
 log = player_logger()

@@ -20,11 +20,11 @@ from failover.hosting.handle import Hosting
 from failover.hosting.script.command import find_command
 from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.script_handle import ScriptHosting
-from failover.node.runtime.loop_thread import CTRL_C_POLL_S
 from failover.rooms import Room, SavedRoom, saved_rooms, tryout
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema
 from failover.rooms.session.options import RoomOptions
+from failover.util.loop_thread import CTRL_C_POLL_S
 from failover.worlds import LiveWorld, new_codec, new_observer
 from failover.worlds.declarations import RoomClock
 

@@ -20,13 +20,13 @@ import trio
 from failover import Host, MemberId, NotHost, OutcomeUnknown
 from failover.hosting.replies import Batch, SaveReply
 from failover.node.member_internals import HostInternals
-from failover.node.recovery.stall_watch import STALLED_S, Delivery
-from failover.node.runtime.signals import Signal
+from failover.node.recovery.pauses.stall_watch import STALLED_S, Delivery
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import Save
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import CALLBACK_WORKER, Reply, trio_caller
+from failover.util.signals import Signal
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""

@@ -41,7 +41,7 @@ from failover.machines.changes import (
 from failover.machines.coding import DEFAULT_VALUES, Codec, Reader, number, sized
 from failover.machines.queue_machine import BODY_SIZE_MAX, SIZE_MAX, TOPIC_SIZE_MAX, QueueMachine, encode
 from failover.machines.queue_state import QueueView
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.util.trio_tools import open_unwrapping_nursery
 
 T = TypeVar("T")
 

@@ -31,17 +31,17 @@ from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
-from failover.node.recovery.continuation import Continuation
 from failover.node.recovery.divergence import DivergenceCheck
-from failover.node.recovery.game_search import GameSearch
-from failover.node.recovery.generation_meetings import GenerationMeetings
-from failover.node.recovery.generations import Generations
-from failover.node.recovery.key_trust import KeyTrust
-from failover.node.recovery.outage_watch import OutageWatch
+from failover.node.recovery.forks.game_search import GameSearch
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.generations import Generations
+from failover.node.recovery.forks.key_trust import KeyTrust
+from failover.node.recovery.forks.standings import Standings
+from failover.node.recovery.forks.typed_game import TypedGame
+from failover.node.recovery.pauses.continuation import Continuation
+from failover.node.recovery.pauses.outage_watch import OutageWatch
+from failover.node.recovery.pauses.stall_watch import StallWatch
 from failover.node.recovery.snapshots import Snapshots
-from failover.node.recovery.stall_watch import StallWatch
-from failover.node.recovery.standings import Standings
-from failover.node.recovery.typed_game import TypedGame
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
 from failover.node.requests.unreliable import UnreliableMessages
@@ -52,7 +52,6 @@ from failover.node.runtime.fitness import Fitness, FitnessWatch
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.timing import Timing
 from failover.settings import Settings
@@ -60,6 +59,7 @@ from failover.state.log_records import CloseInvite
 from failover.state.replica import Replica
 from failover.state.state_machine import StateMachine
 from failover.storage.contract import Storage
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

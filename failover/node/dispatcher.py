@@ -34,13 +34,13 @@ from failover.messages import (
     Waiting,
 )
 from failover.node.components import Components
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import Effects
 from failover.raft.messages import Entry, PreVoteResponse
 from failover.raft.status import CoreView
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember, SystemAction
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover.events")
 

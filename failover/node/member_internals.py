@@ -23,13 +23,13 @@ from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
 from failover.node.membership import presence
-from failover.node.recovery.continuation import Continuation
-from failover.node.recovery.stall_watch import Delivery, awaited_deliveries
+from failover.node.recovery.pauses.continuation import Continuation
+from failover.node.recovery.pauses.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
-from failover.node.runtime.signals import Signal
 from failover.raft.core import Core
 from failover.raft.effects import StopReason
 from failover.raft.status import CoreStatus, FollowerStatus
+from failover.util.signals import Signal
 
 POLL_S = presence.POLL_INTERVAL_S
 """The interval of `MemberInternals.polled`."""

@@ -21,12 +21,12 @@ from failover.node.hosting.sleep_notification import watch_sleep
 from failover.node.hosting.watchdog_runner import run_watchdog
 from failover.node.runtime.frozen_heap import frozen_heap
 from failover.node.runtime.heartbeat_thread import HeartbeatThread, poll_interval_s
-from failover.node.runtime.process_timing import punctual_timers
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.status import Role
 from failover.state.log_records import ACTIONS, RECORDS, REQUESTED_ACTIONS, RemoveMember
+from failover.util.process_timing import punctual_timers
+from failover.util.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.node.bootstrap.group_contact import BootstrapChannel

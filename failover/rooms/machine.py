@@ -12,7 +12,6 @@ from contextlib import suppress
 from dataclasses import replace
 
 from failover import Context, MalformedBytes, WrongVersion
-from failover.node.runtime.signals import Signal
 from failover.rooms.codes import is_same_name
 from failover.rooms.legacy import snapshots as legacy_snapshots
 from failover.rooms.legacy.referee import LegacyReferee
@@ -34,6 +33,7 @@ from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PR
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.schema import Schema
+from failover.util.signals import Signal
 from failover.worlds import STATE_MAX
 from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, encode
 

@@ -14,8 +14,6 @@ import trio
 import failover
 from failover import ListedGame, UsageError
 from failover.logs import player_logger
-from failover.node.runtime.loop_thread import LoopThread
-from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms import tryout
 from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Live, Lobby, Player
@@ -29,6 +27,8 @@ from failover.rooms.session.session import Session, open_session
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
 from failover.rooms.threads.worker import Worker
+from failover.util.loop_thread import LoopThread
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

@@ -29,13 +29,13 @@ from typing import Any, NoReturn
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.rooms.game import has_guests
 from failover.rooms.player.figures import measure_host
 from failover.rooms.player.link import Link
 from failover.rooms.saved import FOLDER_VARIABLE
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.session import Session, open_session
+from failover.util.trio_tools import open_unwrapping_nursery
 
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05

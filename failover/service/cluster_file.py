@@ -16,8 +16,8 @@ import tomli_w
 
 import failover
 from failover.http.member_api.auth import check_token
-from failover.node.runtime.portability import decode_text
 from failover.service.tls import TlsFiles
+from failover.util.portability import decode_text
 
 SIZE_MAX = 64 * 1024
 SECRET_SIZE = 32

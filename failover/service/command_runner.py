@@ -13,11 +13,11 @@ from typing import NoReturn
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import command_supervisor, reports
 from failover.service.command_process import CommandProcess, open_command
 from failover.service.protection import Protection, Watchdog
 from failover.service.reports import Report, shorten
+from failover.util.trio_tools import open_unwrapping_nursery
 
 log = logging.getLogger("failover")
 

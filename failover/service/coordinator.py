@@ -19,7 +19,6 @@ from prometheus_client.core import Metric
 
 import failover
 from failover.machines.service.state import PAUSED, ServiceView
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import health
 from failover.service.command_runner import CommandRunner
 from failover.service.metrics import service_metrics
@@ -34,6 +33,7 @@ from failover.service.reports import (
     encode,
     shorten,
 )
+from failover.util.trio_tools import open_unwrapping_nursery
 
 log = logging.getLogger("failover")
 

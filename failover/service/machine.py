@@ -20,13 +20,13 @@ from failover.http.member_api.log_stream import open_log
 from failover.http.member_api.router import api_site
 from failover.http.server import serve_site
 from failover.machines.service.state import ServiceMachine
-from failover.node.runtime.portability import shutdown_signals
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.service import command_supervisor
 from failover.service.cluster_file import ClusterFile
 from failover.service.command_runner import CommandRunner, check_lease
 from failover.service.coordinator import Coordinator
 from failover.service.gate import Gate
+from failover.util.portability import shutdown_signals
+from failover.util.trio_tools import open_unwrapping_nursery
 
 log = logging.getLogger("failover")
 

@@ -15,7 +15,7 @@ from failover.http.member_api.queue_handlers import requeue_expired
 from failover.http.member_api.router import Router, api_site
 from failover.http.server import serve_site
 from failover.machines.service.state import ServiceView
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
+from failover.util.trio_tools import open_unwrapping_nursery
 
 PORT = 7701
 

@@ -11,11 +11,11 @@ from typing import Any, Final
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
 from failover.sidecar.calls import Call, Object, error_message, read_untrusted
 from failover.sidecar.connections import Connection
 from failover.sidecar.pending_calls import PendingCalls
+from failover.util.trio_tools import open_unwrapping_nursery
 
 log = logging.getLogger("failover")
 

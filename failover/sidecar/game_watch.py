@@ -12,7 +12,7 @@ from contextlib import suppress
 
 import trio
 
-from failover.node.runtime.portability import shutdown_signals, stdin_is_terminal
+from failover.util.portability import shutdown_signals, stdin_is_terminal
 
 log = logging.getLogger("failover")
 

@@ -12,11 +12,11 @@ from typing import Any
 import trio
 
 import failover
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar.game import Game
 from failover.sidecar.machine import COMMAND, GameLog, command, parts_untrusted
 from failover.sidecar.session import epoch_text
 from failover.sidecar.state_streamer import BATCH_INTERVAL_S, unreliable_message, value_of
+from failover.util.trio_tools import open_unwrapping_nursery
 
 PING_INTERVAL_S = 0.5
 """Seconds between the pings that the sidecar sends to its game while the member is the host.

@@ -17,7 +17,6 @@ import failover
 from failover.http.member_api.member_handlers import to_json_value
 from failover.machines import ABSENT, Absent
 from failover.machines.coding import number
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
 from failover.sidecar.calls import ID_MAX, Object
 from failover.sidecar.game import ANSWERED, Game
@@ -26,6 +25,7 @@ from failover.sidecar.machine import BODY_SIZE_MAX, DIGEST, command
 from failover.sidecar.pending_calls import PendingCall
 from failover.sidecar.session import DEFAULT_TIMEOUT_S, Session
 from failover.sidecar.state_streamer import StateStreamer
+from failover.util.trio_tools import open_unwrapping_nursery
 
 
 class Messages:

@@ -18,7 +18,6 @@ from failover.http.member_api.log_stream import LogStream, open_log
 from failover.http.member_api.queue_handlers import requeue_expired
 from failover.http.member_api.router import Router
 from failover.http.server import listen
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar.calls import calls_of
 from failover.sidecar.game import Game
 from failover.sidecar.game_watch import GRACE_S, GameWatch
@@ -28,6 +27,7 @@ from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.session import Session, event_message
 from failover.sidecar.state_streamer import StateStreamer
+from failover.util.trio_tools import open_unwrapping_nursery
 
 FINAL_MESSAGE_TIMEOUT_S = 1.0
 """Seconds allowed for delivering a final message to the game before the sidecar exits."""

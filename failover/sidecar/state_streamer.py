@@ -19,12 +19,12 @@ import trio
 import failover
 from failover.http.member_api.member_handlers import to_json_value
 from failover.machines.tree import Tree, differences
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.sidecar import json_text
 from failover.sidecar.calls import Object
 from failover.sidecar.game import Game
 from failover.sidecar.machine import GameCommand
 from failover.sidecar.session import Session, epoch_text, event_message
+from failover.util.trio_tools import open_unwrapping_nursery
 
 COMMAND_BATCH_MAX = 64
 """Maximum number of commands sent to the game in one batch. The member's other tasks run between batches."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from failover.node.recovery.continuation import Continuation
+from failover.node.recovery.pauses.continuation import Continuation
 from failover.rooms.guests.gateway import Gateway
 from failover.rooms.machine import RoomMachine
 from failover.rooms.player import kicking

@@ -21,8 +21,8 @@ from failover.hosting.carrier.pipe import CONNECTIONS_MAX
 from failover.hosting.carrier.tunnel import Tunnel
 from failover.logs import player_logger
 from failover.net.rate_limit import TokenBucket
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

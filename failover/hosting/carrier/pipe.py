@@ -14,7 +14,7 @@ from contextlib import suppress
 import trio
 
 from failover.hosting.carrier.packets import CREDIT, READ_SIZE, Frame, Kind
-from failover.node.runtime.signals import Signal
+from failover.util.signals import Signal
 
 CONNECTIONS_MAX = 32
 """How many TCP connections one player can have at a time."""

@@ -18,7 +18,7 @@ from failover.hosting.carrier.packets import End, Frame, Hello, Kind, Packet
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.tunnel import LocalTunnel, RemoteTunnel, SendPackets, Tunnel
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 FIRST_CONNECT_S = 2.0
 """A server counts as listening once it has a socket, which can be its UDP one, so TCP may take a moment longer."""

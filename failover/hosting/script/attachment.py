@@ -24,9 +24,9 @@ from failover.hosting.script import messages
 from failover.hosting.script.crashes import CrashWatch
 from failover.hosting.script.saves import Converter, Migrate, SaveQueue
 from failover.logs import player_logger
-from failover.node.runtime.process_timing import hide_from_debuggers
 from failover.rooms import Reply
 from failover.rooms.threads.worker import Worker
+from failover.util.process_timing import hide_from_debuggers
 from failover.worlds import NO_WORLD, show_clock
 from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.failures import describe

@@ -13,9 +13,9 @@ from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import End, Hello, Packet, encode, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
 from failover.node.member_internals import MemberInternals
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms.protocol.view import RoomView
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 HELLO_RETRY_MIN_S = 0.01
 HELLO_RETRY_MAX_S = 0.25

@@ -16,8 +16,8 @@ from failover.hosting.addresses import LOOPBACK
 from failover.hosting.script import messages
 from failover.hosting.script.command import Command
 from failover.hosting.script.containment import open_contained
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 SECRET_TIMEOUT_S = 10.0
 LAST_MESSAGES_S = 0.2

@@ -16,9 +16,9 @@ from failover.hosting.period import Period
 from failover.hosting.script import messages
 from failover.hosting.script.process import ScriptProcess
 from failover.node.member_internals import HostInternals, MemberInternals
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms.protocol.view import RoomView
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 FLUSH_TIMEOUT_S = 2.0
 FROZEN_S = 1.0

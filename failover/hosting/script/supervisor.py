@@ -27,13 +27,13 @@ from failover.hosting.script.process import ScriptProcess
 from failover.hosting.script.server import Server
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms import Reply
 from failover.rooms.game import Player
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.commands import TICK_S, Save, SetServer, Tick
 from failover.rooms.session.options import RoomOptions
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.worlds import NO_WORLD, SavedWorld, unseal_untrusted
 from failover.worlds.annotated.conversion import Mismatch
 

@@ -3,7 +3,7 @@
 A member discards its log before the download. If the host is lost in between, `continue_alone` would have nothing
 to continue from. It then asks for the fallback, which the next start puts back.
 
-The member never returns to its old generation, because others rely on its departure (see `recovery.histories`). It
+The member never returns to its old generation, because others rely on its departure (see `forks.histories`). It
 starts a new one from the old history, as if it had continued alone instead of rejoining.
 """
 

@@ -34,10 +34,10 @@ from failover.node.bootstrap.group import (
 from failover.node.bootstrap.group_start import CreatorElection
 from failover.node.bootstrap.static_bootstrap import StaticBootstrap
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.raft.effects import HardState
 from failover.state.log_records import MemberInfo, Versions
 from failover.storage.contract import Identity, Storage
+from failover.util.trio_tools import open_unwrapping_nursery
 
 log = logging.getLogger("failover")
 

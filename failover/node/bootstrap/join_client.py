@@ -30,8 +30,8 @@ from failover.node.bootstrap.join_diagnosis import describe_no_response
 from failover.node.bootstrap.storage_copies import storage_copied_error
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Clock
-from failover.node.runtime.trio_tools import ki_protected
 from failover.storage.contract import Storage
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

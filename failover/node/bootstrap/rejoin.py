@@ -155,7 +155,7 @@ def stored_report(storage: Storage) -> Rejoined | None:
 def stored_rejoin(storage: Storage) -> Rejoin | RejoinAsJoiner | None:
     """Return the stored plan to move this member to another branch of the cluster's history.
 
-    `recovery.leaving` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
+    `forks.leaving` writes the plan. Returns None if there is no plan, or if it cannot be decoded.
     """
     note = storage.get_note(NOTE_REJOIN)
     if not note:

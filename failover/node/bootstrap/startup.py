@@ -46,7 +46,6 @@ from failover.node.discovery.relay_lookup import keep_resolved
 from failover.node.discovery.short_codes import redeem_code
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Entropy, Surroundings
-from failover.node.runtime.trio_tools import open_unwrapping_nursery
 from failover.raft.effects import HardState, Write
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry
@@ -56,6 +55,7 @@ from failover.state.versions import check as check_versions
 from failover.state.versions import limit_upgrade
 from failover.storage.contract import Identity, Storage
 from failover.storage.memory import MemoryStorage
+from failover.util.trio_tools import open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group
@@ -103,7 +103,7 @@ class StartupState:
 
 
 def searches_for_game(machine: object) -> bool:
-    """Return whether the application runs `recovery.game_search`, which then handles a resumed member's ticket."""
+    """Return whether the application runs `forks.game_search`, which then handles a resumed member's ticket."""
     return getattr(machine, "searches_for_game", False) is True
 
 

@@ -19,7 +19,7 @@ from failover.net.addresses import Address
 from failover.net.host_names import NAMES_MAX, HostName, is_usable_ip
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
 from failover.node.runtime.surroundings import Clock, Resolve
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

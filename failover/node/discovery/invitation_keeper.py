@@ -19,9 +19,9 @@ from failover.node.discovery.relay_link import RelayLink
 from failover.node.discovery.shared_codes import Invitation, SharedCodes
 from failover.node.discovery.short_codes import CODE_MAX_S, INVITE_GRACE_S, USES_MAX
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Poller
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
+from failover.util.signals import Poller
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

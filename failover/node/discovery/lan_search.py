@@ -25,7 +25,7 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import OpenMdns
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 TXT_KEY = "f"
 """The key under which a member's address announcement is stored in its mDNS TXT record."""

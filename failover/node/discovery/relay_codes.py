@@ -28,8 +28,8 @@ from failover.net.tickets import INVITE_SECRET_SIZE, Ticket
 from failover.node.discovery.code_queries import QueryFilter
 from failover.node.discovery.short_codes import preload
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
+from failover.util.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer

@@ -18,8 +18,8 @@ from failover.net.tickets import Ticket
 from failover.node.discovery.relay_codes import RelayCodes
 from failover.node.discovery.relay_lookup import keep_resolved
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import OpenInvite
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

@@ -20,7 +20,7 @@ from failover.net.relay.client import RelayClient
 from failover.net.relay.names import RelayName, ranked
 from failover.net.sockets import Transport
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_relay import CodeLookup

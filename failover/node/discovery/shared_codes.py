@@ -43,9 +43,9 @@ from failover.net.tickets import Ticket
 from failover.node.discovery.code_queries import QueryFilter
 from failover.node.discovery.short_codes import CLOCK_SLACK_S, check_lan_permission, preload, sanitize_title
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.cluster_info import INVITES_MAX
 from failover.state.log_records import OpenInvite
+from failover.util.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer

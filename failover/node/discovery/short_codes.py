@@ -26,7 +26,7 @@ from failover.net.sockets import ALL, Transport, UdpTransport
 from failover.net.tickets import Ticket
 from failover.node.discovery.relay_lookup import look_up_code
 from failover.node.runtime.surroundings import Surroundings, system_clock
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.net.lan.short_code_list import ListedGame

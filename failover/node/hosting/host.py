@@ -17,8 +17,8 @@ from failover.ids import Epoch, LogIndex, MemberId
 from failover.node.membership.presence import MemberPresence, Presence
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.unreliable import Unreliable
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.state_machine import View
+from failover.util.trio_tools import ki_protected
 
 _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 

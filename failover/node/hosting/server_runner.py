@@ -27,10 +27,10 @@ from failover.node.requests.host_session import PENDING_MAX, HostSession
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.lease_clock import LeaseClock
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import StopReason
 from failover.raft.status import Role
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

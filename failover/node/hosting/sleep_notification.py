@@ -23,7 +23,7 @@ from contextlib import suppress
 
 import trio
 
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

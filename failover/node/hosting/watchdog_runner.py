@@ -27,9 +27,9 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.hosting.watchdog import READY
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Signal
 from failover.node.runtime.surroundings import system_clock
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

@@ -16,8 +16,8 @@ from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.requests.client import RequestClient
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import LIFETIME_MAX_S, USES_MAX, OpenInvite, OpenInviteFor
+from failover.util.trio_tools import ki_protected
 
 
 @ki_protected

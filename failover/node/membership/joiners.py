@@ -25,9 +25,9 @@ from failover.node.membership.admission import REASON_SIZE_MAX, application_mism
 from failover.node.requests.client import RequestClient, Undecided
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, MemberInfo, Readmit
+from failover.util.trio_tools import ki_protected
 
 JOINERS_MAX = 16
 

@@ -24,10 +24,10 @@ from failover.net.addresses import RELAY_SERVER, RelayedAddress
 from failover.net.peers import Peers
 from failover.node.membership.presence import Presence
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.connectivity import FULLY_CONNECTED, Connectivity, Link, failures_survived
 from failover.raft.core import Core
 from failover.raft.status import Role
+from failover.util.trio_tools import ki_protected
 
 CONNECTED_S = 2.0
 """A member counts as connected for this many seconds after its last valid datagram."""

@@ -27,8 +27,8 @@ from failover.net.sockets import Transport, UdpTransport
 from failover.node.bootstrap.startup import StartupState
 from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.log_records import MemberInfo, UpdateAddresses
+from failover.util.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.net.port_mapping.mapper import PortMapper

@@ -25,8 +25,6 @@ from failover.node.discovery.dns_cache import DnsCache
 from failover.node.membership.entry_keys import EntryKeys
 from failover.node.membership.peer_merge import Addresses, PeerSources, candidate_addresses, merge_peers
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Poller
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.messages import Entry
 from failover.raft.status import Role
@@ -44,6 +42,8 @@ from failover.state.log_records import (
     is_app_command,
 )
 from failover.state.versions import Kinds
+from failover.util.signals import Poller
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

@@ -32,10 +32,10 @@ from failover.ids import MemberId, Term
 from failover.messages import PresenceAck, PresenceReport
 from failover.net.peer.timings import NetTimings
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.status import CoreView
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 POLL_INTERVAL_S = 0.25
 PAUSED_S = 0.5

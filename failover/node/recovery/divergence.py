@@ -14,7 +14,7 @@ from failover.events import StateDiverged
 from failover.ids import LogIndex, MemberId
 from failover.messages import DigestReport
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 _T = TypeVar("_T")
 

@@ -26,12 +26,12 @@ from failover.errors import MalformedBytes, StorageFailed
 from failover.ids import LogIndex, MemberId, Term, immutable, short
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX, store_last_move, store_terms
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import SnapshotMeta
 from failover.raft.messages import InstallSnapshot
 from failover.state.machine_calls import ChunkTimer
 from failover.storage.contract import SnapshotWriter, Storage
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

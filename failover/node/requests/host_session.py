@@ -22,7 +22,6 @@ from failover.messages import Answer, Ask, KeyedAsk, Verdict
 from failover.node.requests.unreliable import UnreliableMessages
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.lease_clock import LeaseClock
-from failover.node.runtime.trio_tools import ki_protected
 from failover.state.deduplication import KeyStatus, digest_of
 from failover.state.log_records import (
     COMMAND_SIZE_MAX,
@@ -34,6 +33,7 @@ from failover.state.log_records import (
     encode_host_command,
 )
 from failover.state.versions import feature_gate_error
+from failover.util.trio_tools import ki_protected
 
 PENDING_MAX = 1024
 """The maximum number of pending requests on the host. Further requests are dropped, and their senders retry."""

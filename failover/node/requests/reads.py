@@ -14,9 +14,9 @@ from failover.ids import LogIndex, MemberId, mutable
 from failover.messages import AnswerReadIndex, AskReadIndex
 from failover.node.requests.host_session import HostSession
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.raft.effects import ReadAnswer
+from failover.util.trio_tools import ki_protected
 
 RETRY_DELAY_S = 0.1
 

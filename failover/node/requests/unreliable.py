@@ -36,7 +36,7 @@ from failover.ids import MEMBER_ID_SIZE, Epoch, MemberId, Term
 from failover.net import frames
 from failover.net.frames import UNRELIABLE_SIZE_MAX, Direction
 from failover.node.runtime.context import Lifecycle, NodeContext
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 RECEIVE_QUEUE_MAX = 1024
 """The capacity of each receive queue, in messages. The application and the server function have one queue each."""

@@ -13,13 +13,13 @@ from failover.events import MemberLeft, Stopped
 from failover.ids import MemberId, immutable
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
-from failover.node.runtime.signals import Signal
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected
 from failover.settings import Settings
 from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
 from failover.storage.contract import Storage
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

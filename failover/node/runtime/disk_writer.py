@@ -16,10 +16,10 @@ from typing import Protocol
 import trio
 
 from failover.errors import FailoverError, StorageFailed
-from failover.node.runtime.process_timing import hide_from_debuggers, switch_threads_quickly
 from failover.raft.effects import Write
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
+from failover.util.process_timing import hide_from_debuggers, switch_threads_quickly
 
 RETRY_S = 0.25
 """The interval at which a write is retried while the disk is full."""

@@ -20,7 +20,7 @@ from failover.events import (
 )
 from failover.ids import MemberId
 from failover.node.runtime import event_log
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 
 EVENTS_MAX = 256
 _PRESENCE = (MemberConnected, MemberDisconnected)

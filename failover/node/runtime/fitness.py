@@ -16,8 +16,8 @@ import trio
 
 from failover.ids import immutable
 from failover.logs import player_logger
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.messages import HINT_MAX, UNKNOWN_HINT
+from failover.util.trio_tools import ki_protected
 
 log = player_logger()
 

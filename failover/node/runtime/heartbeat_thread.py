@@ -19,7 +19,7 @@ import trio
 
 from failover.logs import player_logger
 from failover.node.runtime.main_loop import MainLoop
-from failover.node.runtime.process_timing import hide_from_debuggers, switch_threads_quickly
+from failover.util.process_timing import hide_from_debuggers, switch_threads_quickly
 
 log = player_logger()
 

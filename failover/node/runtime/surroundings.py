@@ -19,10 +19,10 @@ import trio
 
 from failover.net.lan.lan_sockets import LanSockets, UdpLanSockets
 from failover.net.lan.mdns import Mdns
-from failover.node.runtime.aliases import renamed_fields
 from failover.node.runtime.disk_writer import OpenWriter, writer_for
 from failover.node.runtime.fitness import SampleSystem, sample_in_thread
 from failover.state.log_records import FEATURE_LEVEL
+from failover.util.aliases import renamed_fields
 
 Entropy = Callable[[int], bytes]
 """A function that returns the requested number of cryptographically secure random bytes."""

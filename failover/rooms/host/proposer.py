@@ -26,7 +26,6 @@ from typing import NamedTuple, Protocol
 import trio
 
 from failover import Host, Request
-from failover.node.runtime.signals import Signal
 from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
 from failover.rooms.host.branches import adopt_streamed, new_branch
@@ -50,6 +49,7 @@ from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
+from failover.util.signals import Signal
 
 ENTRY_S = 5.0
 """How long a place is kept for a newcomer who was admitted, but is disconnected and has not entered the room."""

@@ -8,13 +8,13 @@ import trio
 
 from failover import Host, WrongVersion
 from failover.node.member_internals import HostInternals
-from failover.node.runtime.signals import Poller
 from failover.rooms.host.bots import InThread, run_during_matches
 from failover.rooms.host.proposer import CommandRunner
 from failover.rooms.protocol.streamed import StreamedStates
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
+from failover.util.signals import Poller
 
 PRESENCE_POLL_S = 0.25
 

@@ -17,8 +17,8 @@ import trio
 
 from failover import Member, MemberId
 from failover.node.member_internals import MemberInternals
-from failover.node.runtime.signals import Poller
 from failover.rooms.protocol.view import RoomView
+from failover.util.signals import Poller
 
 REVIEW_INTERVAL_S = 0.25
 LAG_MAX_S = 1.0

@@ -10,14 +10,14 @@ from typing import NoReturn
 import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.member_internals import MemberInternals
-from failover.node.recovery.game_search import GameSearch, search_of
+from failover.node.recovery.forks.game_search import GameSearch, search_of
 from failover.node.recovery.interruption import ONLY_COPY
-from failover.node.runtime.signals import Poller, Signal
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
+from failover.util.signals import Poller, Signal
 
 PAUSE_POLL_S = 0.25
 ENDING_S = 2.0

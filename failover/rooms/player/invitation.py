@@ -9,12 +9,12 @@ import trio
 
 from failover import Closed, Member
 from failover.node.member_internals import MemberInternals
-from failover.node.runtime.signals import Poller
 from failover.rooms.events import ReachChanged
 from failover.rooms.game import Game
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
+from failover.util.signals import Poller
 
 POLL_S = 0.25
 TITLE_NAME_MAX = 16

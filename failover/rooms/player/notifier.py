@@ -7,10 +7,10 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
-from failover.node.runtime.signals import Signal
 from failover.rooms.events import MoveRejected, RoomClosed, RoomEvent
 from failover.rooms.player.frame import EVENTS_MAX
 from failover.rooms.reply import Reply, trio_caller
+from failover.util.signals import Signal
 
 ANNOUNCEMENTS_MAX = 16
 

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from failover.logs import player_logger
-from failover.node.runtime.signals import Signal
 from failover.rooms.player.fit import FitCheck
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.pacing import Pacer
@@ -15,6 +14,7 @@ from failover.rooms.protocol.commands import TICK_S
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, logged_fields
 from failover.rooms.rules.schema import Schema
+from failover.util.signals import Signal
 
 log = player_logger()
 

@@ -6,9 +6,9 @@ from collections import deque
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
 
-from failover.node.runtime.signals import Signal
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.state import RoomState
+from failover.util.signals import Signal
 
 
 @dataclass(frozen=True)

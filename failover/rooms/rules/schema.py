@@ -12,7 +12,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 from failover import MalformedBytes, UsageError
-from failover.node.recovery.outage_watch import check_delay
+from failover.node.recovery.pauses.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION

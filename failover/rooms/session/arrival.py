@@ -16,7 +16,7 @@ import trio
 import failover
 from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
 from failover.encoding.displayed_text import displayed_name
-from failover.node.recovery.game_search import renew_ticket
+from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link

@@ -10,12 +10,12 @@ from typing import NoReturn
 
 from failover import FailoverError
 from failover.node.bootstrap.archives import archive_storage
-from failover.node.runtime.trio_tools import ki_protected
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import Summary
 from failover.rooms.session.options import RoomOptions
+from failover.util.trio_tools import ki_protected
 
 
 @ki_protected

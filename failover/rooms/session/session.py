@@ -14,7 +14,6 @@ import failover
 from failover import Member, Superseded
 from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
 from failover.rooms.host.stragglers import Stragglers
@@ -32,6 +31,7 @@ from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.session.save_slot import SaveSlot
 from failover.rooms.session.way_back import WayBack
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:
     from failover.rooms.guests.server import GatewayServer

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 
 from failover import Member
-from failover.node.recovery.game_search import POLL_S, GameSearch, code_of, search_of
+from failover.node.recovery.forks.game_search import POLL_S, GameSearch, code_of, search_of
 from failover.rooms import codes
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.view import RoomView

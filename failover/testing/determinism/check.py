@@ -21,10 +21,10 @@ from typing import Any
 
 from failover.errors import UsageError
 from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
-from failover.node.runtime.aliases import renamed_fields
 from failover.state.state_machine import Context, StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.determinism.worker import CHUNK_MAX_MS, SnapshotResult, WorkerProcess
+from failover.util.aliases import renamed_fields
 
 SEED_MAX = 1_000_000_000
 SHOWN_MAX = 200

@@ -6,8 +6,8 @@ import random
 from dataclasses import dataclass, replace
 from enum import Enum
 
-from failover.node.runtime.aliases import renamed_fields
 from failover.testing.simulation.simulated_network import Link
+from failover.util.aliases import renamed_fields
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
 """The possible speeds of a simulated clock, where 1.0 is an accurate clock.

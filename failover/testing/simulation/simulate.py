@@ -15,7 +15,6 @@ from typing import Any, cast
 
 from failover.errors import UsageError
 from failover.node.hosting.server_runner import Serve
-from failover.node.runtime.aliases import renamed_fields
 from failover.rooms import Game, Room
 from failover.settings import Settings
 from failover.state.state_machine import StateMachine
@@ -27,6 +26,7 @@ from failover.testing.simulation.rooms.party import Scenario
 from failover.testing.simulation.rooms.trial import RoomTrial, SplitTrial
 from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
+from failover.util.aliases import renamed_fields
 
 LINES_SHOWN = 25
 """Number of trace lines to include in a violation's message."""

@@ -17,9 +17,9 @@ from failover.net.addresses import Address
 from failover.net.datagram import RELAYING_SIZE_MAX
 from failover.net.diagnostics.faulty_link import AccessLink, Direction
 from failover.net.link_profiles import find_profile
-from failover.node.runtime.aliases import renamed_fields
 from failover.testing.checkers import Violation
 from failover.testing.simulation.virtual_time import Action, VirtualTime
+from failover.util.aliases import renamed_fields
 
 RECEIVE_BUFFER = 2_000
 """Maximum number of unread datagrams per socket. Further datagrams are dropped, as on a real socket."""

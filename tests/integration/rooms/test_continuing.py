@@ -8,7 +8,7 @@ import trio
 from failover import Refused, Settings
 from failover.messages import Waiting
 from failover.node.member_internals import MemberInternals
-from failover.node.recovery.continuation import Continuation
+from failover.node.recovery.pauses.continuation import Continuation
 from failover.rooms import MoveRejected, MovesDiscarded, Paused, Split, saved_rooms
 from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from failover import Refused, Timing
-from failover.node.recovery.outage_watch import UNEXPLAINED
-from failover.node.recovery.stall_watch import StallWatch
+from failover.node.recovery.pauses.outage_watch import UNEXPLAINED
+from failover.node.recovery.pauses.stall_watch import StallWatch
 from failover.rooms import MoveRejected, Paused, Resumed, tick
 from failover.rooms.player.connectivity import STILL_CONNECTED
 from tests.support.tiers import grid, long

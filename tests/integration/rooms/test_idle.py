@@ -13,7 +13,7 @@ from failover.net.tickets import Ticket
 from failover.node.discovery.short_codes import CODE_MAX_S
 from failover.node.membership.invites import Invites
 from failover.node.membership.own_address import OwnAddress
-from failover.node.recovery.outage_watch import LIST_S
+from failover.node.recovery.pauses.outage_watch import LIST_S
 from failover.rooms import Paused
 from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary

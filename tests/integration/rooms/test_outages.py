@@ -10,7 +10,7 @@ import trio
 import failover
 from failover.net.addresses import Address
 from failover.node.bootstrap import archives
-from failover.node.recovery.countdown import Wait
+from failover.node.recovery.pauses.countdown import Wait
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
 from failover.rooms.player.connectivity import TRY_CURRENT_CODE
 from tests.support.tiers import grid, long, long_except

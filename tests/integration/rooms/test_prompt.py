@@ -8,9 +8,9 @@ import pytest
 import trio
 
 from failover import Settings, Timing
-from failover.node.recovery.countdown import Wait
-from failover.node.recovery.generations import Generations
+from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.interruption import REJOIN_LOSS
+from failover.node.recovery.pauses.countdown import Wait
 from failover.rooms import InvalidMove, MovesDiscarded, Paused
 from failover.rooms.player.connectivity import STALE_CHOICE
 from tests.integration.rooms.support.phones import Parlor

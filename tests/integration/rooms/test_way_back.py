@@ -13,7 +13,7 @@ from failover.messages import JOINER_KINDS, Inquiry, Standing
 from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
-from failover.node.recovery.standings import Standings
+from failover.node.recovery.forks.standings import Standings
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Paused, RoomClosed, Split, saved_rooms
 from failover.rooms.player.connectivity import SEARCH_S
 from failover.rooms.session import departure
@@ -635,7 +635,7 @@ async def relay(party, nursery, monkeypatch):
     monkeypatch.setattr(air, "carry", carry_to_or_from_relay)
     monkeypatch.setattr(MemoryLanSockets, "call", lambda *_: None)
     monkeypatch.setattr("failover.node.discovery.short_codes.UdpTransport", lambda _: air.transport())
-    monkeypatch.setattr("failover.node.recovery.game_search.UdpTransport", AirTransport)
+    monkeypatch.setattr("failover.node.recovery.forks.game_search.UdpTransport", AirTransport)
     return relay
 
 

@@ -9,7 +9,7 @@ import trio
 
 from failover.events import StopHost
 from failover.messages import Verdict
-from failover.node.recovery.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.engine import Engine

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 from failover.cli import tryout
 from failover.cli.main import main
 from failover.cli.tryout_terminal import Terminal
-from failover.node.runtime import portability
+from failover.util import portability
 
 
 def commands(keys, *, is_interactive=True):

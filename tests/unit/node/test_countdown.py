@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from failover.node.recovery.countdown import Facts, Wait, decide
+from failover.node.recovery.pauses.countdown import Facts, Wait, decide
 
 DUE = Facts(
     delay_s=5,

@@ -6,7 +6,7 @@ from itertools import product
 
 import pytest
 
-from failover.node.recovery.fork_rules import (
+from failover.node.recovery.forks.fork_rules import (
     OUTAGE_S,
     SPLIT_S,
     UNKNOWN_S,

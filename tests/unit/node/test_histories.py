@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import failover
-from failover.node.recovery.histories import _is_up_to_date, common_ancestor, last_confirmable, shared_index
+from failover.node.recovery.forks.histories import _is_up_to_date, common_ancestor, last_confirmable, shared_index
 from failover.state.log_records import Ancestor, TermEnd
 from tests.unit.raft.support.harness import A, B, Bench, C, entry, meta
 

@@ -7,8 +7,8 @@ from itertools import product
 import pytest
 
 from failover.messages import Standing
-from failover.node.recovery.fork_rules import SPLIT_S, UNKNOWN_S, MeetingFacts, MeetingTimers, Side, decide
-from failover.node.recovery.return_rules import AnswerFacts, Step, next_step
+from failover.node.recovery.forks.fork_rules import SPLIT_S, UNKNOWN_S, MeetingFacts, MeetingTimers, Side, decide
+from failover.node.recovery.forks.return_rules import AnswerFacts, Step, next_step
 
 WORDS = ("verified", "typed", "same", "outranked", "all", "asking", "running", "played", "theirs-paused")
 

@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from failover.node.runtime.signals import Poller, Signal
+from failover.util.signals import Poller, Signal
 
 pytestmark = pytest.mark.virtual_time
 

@@ -42,8 +42,8 @@ MAY_IMPORT = {
     "storage": (*BELOW, "failover.storage", *WORDS_OF_THE_CORE),
 }
 MAY_IMPORT_BESIDE_PUBLIC = {
-    "machines": ("failover.machines", "failover.node.runtime.trio_tools"),
-    "http": ("failover.http", "failover.machines", "failover.node.runtime.trio_tools"),
+    "machines": ("failover.machines",),
+    "http": ("failover.http", "failover.machines"),
     "worlds": ("failover.worlds", "failover.logs", "failover.machines.coding"),
     "rooms": (
         "failover.rooms",
@@ -57,13 +57,10 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.bootstrap.archives",
         "failover.node.hosting.keep_awake",
         "failover.node.member_internals",
-        "failover.node.recovery.game_search",
+        "failover.node.recovery.forks.game_search",
         "failover.node.recovery.interruption",
-        "failover.node.recovery.outage_watch",
+        "failover.node.recovery.pauses.outage_watch",
         "failover.node.recovery.replay",
-        "failover.node.runtime.loop_thread",
-        "failover.node.runtime.signals",
-        "failover.node.runtime.trio_tools",
     ),
     "ui": (
         "failover.ui",
@@ -71,20 +68,8 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
         *(f"failover.hosting.{name}" for name in failover.hosting.__all__),
     ),
-    "sidecar": (
-        "failover.sidecar",
-        "failover.machines",
-        "failover.http",
-        "failover.node.runtime.portability",
-        "failover.node.runtime.trio_tools",
-    ),
-    "service": (
-        "failover.service",
-        "failover.machines",
-        "failover.http",
-        "failover.node.runtime.portability",
-        "failover.node.runtime.trio_tools",
-    ),
+    "sidecar": ("failover.sidecar", "failover.machines", "failover.http"),
+    "service": ("failover.service", "failover.machines", "failover.http"),
 }
 # The HTTP server can serve any site, and must work without the `service` extra.
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
@@ -189,7 +174,8 @@ def surroundings_breaks(tree: ast.AST) -> Iterator[str]:
 
 def guest_breaks(tree: ast.AST, package: str) -> Iterator[str]:
     """Yield each private import in a package that, like a game, must build on the public API."""
-    allowed = (*MAY_IMPORT_BESIDE_PUBLIC[package], *(f"failover.{name}" for name in failover.__all__))
+    public = [f"failover.{name}" for name in failover.__all__]
+    allowed = (*MAY_IMPORT_BESIDE_PUBLIC[package], "failover.util", *public)
     for name in imported(tree):
         if within(name, "failover") and name != "failover" and not within(name, *allowed):
             yield f"{package} imports {name}, which is not public"

@@ -13,13 +13,14 @@ from tests.unit.repository.support.syntax import parse, walk
 
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
-    "failover": "ids errors logs inherited_files events encoding raft storage net state settings messages node"
-    " member member_thread witness __init__ machines http worlds rooms hosting ui testing service sidecar"
+    "failover": "ids errors logs inherited_files util events encoding raft storage net state settings messages"
+    " node member member_thread witness __init__ machines http worlds rooms hosting ui testing service sidecar"
     " cli __main__",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
     " peer peers",
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
+    "failover.node.recovery": "* forks pauses",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
     "failover.worlds": "failures annotated notices declarations format catalog model constants graph advice"

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from failover.events import BecomeHost
-from failover.node.recovery.game_search import search_of
+from failover.node.recovery.forks.game_search import search_of
 from failover.rooms.player.link import LinkState
 from failover.rooms.session.options import room_settings
 from failover.settings import Settings

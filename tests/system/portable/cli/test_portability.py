@@ -177,7 +177,7 @@ async def test_ctrl_break_starts_an_orderly_shutdown(nursery, ctrl_break, progra
 
 
 @pytest.mark.only_on("win32", reason="only Windows reports the null device as a terminal")
-@pytest.mark.parametrize("package", ["failover.node.runtime", "demo_game"])
+@pytest.mark.parametrize("package", ["failover.util", "demo_game"])
 def test_the_null_device_is_not_a_terminal(package):
     program = f"from {package}.portability import stdin_is_terminal; print(stdin_is_terminal())"
     output = subprocess.check_output([sys.executable, "-c", program], stdin=subprocess.DEVNULL, text=True)

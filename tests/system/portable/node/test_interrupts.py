@@ -20,7 +20,7 @@ import trio
 
 import failover
 import failover.machines
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.trio_tools import ki_protected
 from tests.support.waiting import DEADLINE_S, until
 from tests.system.processes.programs.worker import Ledger
 

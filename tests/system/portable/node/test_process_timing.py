@@ -13,8 +13,8 @@ import pytest
 
 import failover
 from failover.node import node
-from failover.node.runtime import loop_thread
-from failover.node.runtime.process_timing import punctual_timers, switch_interval_s, switch_threads_quickly
+from failover.util import loop_thread
+from failover.util.process_timing import punctual_timers, switch_interval_s, switch_threads_quickly
 from tests.support.tally import Tally
 
 

@@ -16,11 +16,11 @@ import pytest
 
 from failover import BecomeHost
 from failover.hosting import share_hosting
-from failover.node.runtime.call_result import CallResult
 from failover.rooms import Game, Reply, RoomClosed, create_room, move
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import BACKLOG_MAX, guarded_output
+from failover.util.call_result import CallResult
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 

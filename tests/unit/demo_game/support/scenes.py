@@ -47,8 +47,8 @@ from demo_game.window.screens.running_games import RunningGames
 from demo_game.window.screens.screen import Screen
 from demo_game.window.screens.statistics import StatisticsCard
 from failover import Outage
-from failover.node.recovery.countdown import Wait
 from failover.node.recovery.interruption import describe_disks
+from failover.node.recovery.pauses.countdown import Wait
 
 TICKET = "failover1-" + "K7QF3MDA22XYQZ5A" * 16
 RELAY = failover.RelayStatus("relay.example.org:7790", True, "", "203.0.113.9:50123", 23.4)

@@ -13,7 +13,7 @@ from dataclasses import KW_ONLY
 
 from failover.ids import immutable
 from failover.messages import Standing
-from failover.node.recovery.fork_rules import SPLIT_S, UNKNOWN_S, Decision, MeetingFacts, Report
+from failover.node.recovery.forks.fork_rules import SPLIT_S, UNKNOWN_S, Decision, MeetingFacts, Report
 
 OTHER_ANSWERS_S = 0.75
 """How long a question waits for the answers of other peers, which may make it unnecessary."""

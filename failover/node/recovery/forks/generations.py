@@ -41,7 +41,6 @@ from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.interruption import ONLY_COPY
 from failover.node.requests.client import RequestClient
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
 from failover.state.deduplication import KeyStatus
 from failover.state.log_records import (
@@ -54,6 +53,7 @@ from failover.state.log_records import (
     NewGeneration,
     TermEnd,
 )
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 

@@ -17,15 +17,15 @@ from failover.messages import DEPARTURES_MAX, LINEAGE_MAX, Lineage, LineageWithL
 from failover.net.peers import Peers
 from failover.node.bootstrap.rejoin import NOTE_REFUSED_BY
 from failover.node.membership.peer_directory import PeerDirectory
-from failover.node.recovery import fork_rules, leaving
-from failover.node.recovery.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side, Typed
-from failover.node.recovery.generations import Generations
-from failover.node.recovery.histories import Histories
-from failover.node.recovery.kicks import Kicks
-from failover.node.recovery.typed_game import TypedGame
+from failover.node.recovery.forks import fork_rules, leaving
+from failover.node.recovery.forks.fork_rules import Comparison, MeetingFacts, MeetingTimers, Report, Side, Typed
+from failover.node.recovery.forks.generations import Generations
+from failover.node.recovery.forks.histories import Histories
+from failover.node.recovery.forks.kicks import Kicks
+from failover.node.recovery.forks.typed_game import TypedGame
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Poller
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.signals import Poller
+from failover.util.trio_tools import ki_protected
 
 ANNOUNCE_INTERVAL_S = 1.0
 EXPIRY_S = 5.0

@@ -18,8 +18,8 @@ from failover.node.bootstrap.rejoin import (
     Rejoin,
     RejoinAsJoiner,
 )
-from failover.node.recovery.fork_rules import Comparison
-from failover.node.recovery.generations import Generations
+from failover.node.recovery.forks.fork_rules import Comparison
+from failover.node.recovery.forks.generations import Generations
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.engine import Engine
 from failover.raft.core import Core

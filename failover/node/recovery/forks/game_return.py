@@ -15,15 +15,15 @@ from failover.net.secrets import Secrets
 from failover.node.bootstrap.join_client import store_secrets
 from failover.node.bootstrap.rejoin import RejoinAsJoiner
 from failover.node.membership.peer_directory import PeerDirectory
-from failover.node.recovery import fork_rules, leaving
-from failover.node.recovery.fork_rules import Comparison, MeetingTimers, Typed
-from failover.node.recovery.generation_meetings import GenerationMeetings
-from failover.node.recovery.generations import Generations
-from failover.node.recovery.histories import Histories
-from failover.node.recovery.inquiries import Inquiries, Route
-from failover.node.recovery.key_trust import KeyTrust
-from failover.node.recovery.return_rules import AnswerFacts, Step, next_step
-from failover.node.recovery.standings import membership_proof
+from failover.node.recovery.forks import fork_rules, leaving
+from failover.node.recovery.forks.fork_rules import Comparison, MeetingTimers, Typed
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.generations import Generations
+from failover.node.recovery.forks.histories import Histories
+from failover.node.recovery.forks.inquiries import Inquiries, Route
+from failover.node.recovery.forks.key_trust import KeyTrust
+from failover.node.recovery.forks.return_rules import AnswerFacts, Step, next_step
+from failover.node.recovery.forks.standings import membership_proof
 from failover.node.runtime.context import NodeContext
 from failover.state.log_records import MemberInfo
 

@@ -6,7 +6,7 @@ import math
 from collections.abc import Callable, Sequence
 
 from failover.ids import Generation, MemberId
-from failover.node.recovery.fork_rules import Typed
+from failover.node.recovery.forks.fork_rules import Typed
 
 RESOLVE_S = 8.0
 """How long the invitation's issuer gets to respond. That allows for a lookup and two attempts to connect."""

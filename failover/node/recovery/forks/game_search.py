@@ -30,15 +30,15 @@ from failover.node.discovery.code_queries import query_nonce
 from failover.node.discovery.lan_search import lan_bind_address
 from failover.node.discovery.short_codes import find_ticket
 from failover.node.membership.peer_directory import PeerDirectory
-from failover.node.recovery.game_return import GameReturn
-from failover.node.recovery.generation_meetings import GenerationMeetings
-from failover.node.recovery.generations import Generations
-from failover.node.recovery.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
-from failover.node.recovery.key_trust import KeyTrust
+from failover.node.recovery.forks.game_return import GameReturn
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.generations import Generations
+from failover.node.recovery.forks.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
+from failover.node.recovery.forks.key_trust import KeyTrust
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Poller
 from failover.node.runtime.surroundings import Surroundings
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.signals import Poller
+from failover.util.trio_tools import ki_protected
 
 POLL_S = 0.25
 MISSING_S = 1.0

@@ -12,8 +12,8 @@ from typing import Generic, TypeVar
 import trio
 
 from failover.errors import Closed
-from failover.node.runtime.call_result import CallResult
-from failover.node.runtime.process_timing import switch_threads_quickly
+from failover.util.call_result import CallResult
+from failover.util.process_timing import switch_threads_quickly
 
 _T = TypeVar("_T")
 

@@ -13,8 +13,8 @@ from failover.net.frames import MESSAGE_SIZE_MAX
 from failover.net.secrets import Secrets
 from failover.node.membership.joiners import Joiners
 from failover.node.membership.peer_directory import PeerDirectory
-from failover.node.recovery.generation_meetings import GenerationMeetings
-from failover.node.recovery.key_trust import KeyTrust
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.key_trust import KeyTrust
 from failover.node.runtime.context import NodeContext
 from failover.state.cluster_info import ClusterInfo
 

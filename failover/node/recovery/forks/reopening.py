@@ -9,7 +9,7 @@ from typing import Protocol, TypeVar
 from failover.errors import Closed, OutcomeUnknown, Superseded
 from failover.events import Event
 from failover.node.runtime.context import Lifecycle
-from failover.node.runtime.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 
 class _MemberOrWitness(Protocol):

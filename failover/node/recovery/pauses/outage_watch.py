@@ -24,14 +24,14 @@ from failover.net.addresses import Address, AnyAddress
 from failover.net.interfaces import Networks
 from failover.net.peers import Peers
 from failover.node.membership.presence import POLL_INTERVAL_S, Presence
-from failover.node.recovery.continuation import Continuation
-from failover.node.recovery.countdown import Facts, Wait, decide
-from failover.node.recovery.generations import Generations
+from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.interruption import Outage, describe_disks
-from failover.node.recovery.stall_watch import StallWatch
+from failover.node.recovery.pauses.continuation import Continuation
+from failover.node.recovery.pauses.countdown import Facts, Wait, decide
+from failover.node.recovery.pauses.stall_watch import StallWatch
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.trio_tools import ki_protected
 from failover.raft.core import Core
+from failover.util.trio_tools import ki_protected
 
 DELAY_MIN_S = 3.0
 """A shorter delay would end before a computer has noticed its own outage."""

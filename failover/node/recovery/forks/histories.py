@@ -17,8 +17,8 @@ from dataclasses import replace
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX
-from failover.node.recovery.fork_rules import Comparison
-from failover.node.recovery.generations import Generations
+from failover.node.recovery.forks.fork_rules import Comparison
+from failover.node.recovery.forks.generations import Generations
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core, LogReader
 from failover.raft.membership import Membership

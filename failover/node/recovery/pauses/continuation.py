@@ -28,15 +28,15 @@ from failover.messages import Waiting
 from failover.net.peers import Peers
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import POLL_INTERVAL_S
-from failover.node.recovery.fork_rules import OUTAGE_S
-from failover.node.recovery.game_return import UNNAMED
-from failover.node.recovery.generation_meetings import GenerationMeetings
-from failover.node.recovery.generations import Generations
+from failover.node.recovery.forks.fork_rules import OUTAGE_S
+from failover.node.recovery.forks.game_return import UNNAMED
+from failover.node.recovery.forks.generation_meetings import GenerationMeetings
+from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.interruption import Outage
-from failover.node.recovery.log_probes import SILENT_S, LogProbes, PeerLog
+from failover.node.recovery.pauses.log_probes import SILENT_S, LogProbes, PeerLog
 from failover.node.runtime.context import NodeContext
-from failover.node.runtime.signals import Signal
-from failover.node.runtime.trio_tools import ki_protected
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
 
 NOTICE_S = 2.5
 """How much later than this member a peer may notice the pause. A learner or a new process takes longest."""
