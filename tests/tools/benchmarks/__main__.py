@@ -19,6 +19,7 @@ from tests.tools.benchmarks import (
     carried,
     changes,
     comparison,
+    confirmed_moves,
     core_speed,
     cost,
     departures,
@@ -58,6 +59,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "real-time": real_time.real_time,
     "loop": loop.loop,
     "carried": carried.carried,
+    "confirmed-move": confirmed_moves.confirmed_moves,
     "overlay": overlay.overlay,
     "scale": scale.scale,
     "guests": guests.guests,
@@ -87,6 +89,8 @@ COMPARABLE = (
     "rooms",
     "idle-room",
     "small-tick",
+    "carried",
+    "confirmed-move",
     "scale",
     "guests",
     "departures",
@@ -97,7 +101,7 @@ COMPARABLE = (
     "newcomer",
     "http",
 )
-"""The benchmarks that can run on a baseline revision. Some need release 0.3.0 or later, and `scale` 0.5.0."""
+"""The benchmarks that can run on a baseline revision. Some need a recent release, up to 0.6.0 for scripts."""
 PROFILES: dict[str, Callable[[Bench], str]] = {
     "commit": profiling.profile,
     "idle-room": lambda bench: room_overhead.profile(bench, "idle"),

@@ -7,26 +7,22 @@ request. Direct and carried seconds alternate, so that both see the same noise.
 from __future__ import annotations
 
 import json
-import os
 import socket
 import statistics
 import sys
 import threading
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, suppress
 from typing import Any
 
-from failover.hosting import Hosting, attach, share_hosting
-from tests.support.waiting import wait_for
+from failover.hosting import Hosting, attach
 from tests.system.support.children import Child
-from tests.system.support.parentage import die_with_parent
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.measures import percentile
 from tests.tools.benchmarks.report import Row, at_most
+from tests.tools.benchmarks.script_players import connect, play, players
 
 MODULE = "tests.tools.benchmarks.carried"
-NAMES = ("Ada", "Ben", "Cyn")
 FRAME_S = 1 / 60
 REQUEST_SIZE = 100
 DRAWING_S = 0.008
@@ -36,7 +32,7 @@ ADDED_MS_MAX = {100: 3, 5_000: 5}
 def carried(bench: Bench) -> list[Row]:
     """Measure the added latency and CPU time, and the time from a kill until play resumes."""
     rows = []
-    with _players(bench, 2) as (host, guest):
+    with players(bench, MODULE, 2) as (host, guest):
         for drawing_s in (0.0, DRAWING_S):
             for size in ADDED_MS_MAX:
                 bench.say(f"carried: responses of {size:,} bytes, {1000 * drawing_s:.0f} ms of drawing")
@@ -75,27 +71,12 @@ def _compare(host: Child, guest: Child, size: int, drawing_s: float, seconds: in
 
 
 def _kill_host(bench: Bench) -> float:
-    with _players(bench, 3) as (host, *survivors):
+    with players(bench, MODULE, 3) as (host, *survivors):
         waits = [each.send("survive") for each in survivors]
         time.sleep(1)
         killed_at = host.kill()
         resumed_at = max(each.wait(number)["time"] for each, number in zip(survivors, waits, strict=True))
     return 1000 * (resumed_at - killed_at)
-
-
-@contextmanager
-def _players(bench: Bench, count: int) -> Iterator[list[Child]]:
-    """Yield the players, with the host first."""
-    with bench.storages("sqlite") as folder, ExitStack() as stack:
-        players = []
-        ticket = None
-        for name in NAMES[:count]:
-            options = {"name": name, "folder": str(folder), "ticket": ticket}
-            players.append(stack.enter_context(Child(MODULE, options, root=bench.root)))
-            ticket = players[-1].wait(0)["ticket"]
-        wait_for(lambda: all(each.ask("status")["is_safe"] for each in players), "the players to become voters")
-        host = players[0].ask("status")["host"]
-        yield sorted(players, key=lambda each: each.name != host)
 
 
 # --- the server's process ---
@@ -125,12 +106,6 @@ def _serve() -> None:
 # --- the players' processes ---
 
 
-def _connect(address: tuple[str, int]) -> socket.socket:
-    connection = socket.create_connection(address)
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return connection
-
-
 def _exchange(connection: socket.socket, size: int) -> int:
     """Return the server's direct port, with which each response starts."""
     connection.sendall((b"%d" % size).ljust(REQUEST_SIZE))
@@ -145,10 +120,10 @@ def _frames(hosting: Hosting, drawing_s: float, route: str = "", size: int = 0) 
     took_ms = []
     with ExitStack() as stack:
         if route:
-            connection = stack.enter_context(_connect(hosting.address))
+            connection = stack.enter_context(connect(hosting.address))
             direct_port = _exchange(connection, size)
             if route == "direct":
-                connection = stack.enter_context(_connect(("127.0.0.1", direct_port)))
+                connection = stack.enter_context(connect(("127.0.0.1", direct_port)))
         began = time.monotonic()
         cpu_before_s = time.process_time() - time.thread_time()
         for frame in range(60):
@@ -167,35 +142,17 @@ def _frames(hosting: Hosting, drawing_s: float, route: str = "", size: int = 0) 
 
 
 def _survive(hosting: Hosting) -> dict[str, Any]:
-    with suppress(OSError), _connect(hosting.address) as connection:
+    with suppress(OSError), connect(hosting.address) as connection:
         while True:
             _exchange(connection, 100)
             time.sleep(FRAME_S)
-    with _connect(hosting.address) as connection:
+    with connect(hosting.address) as connection:
         _exchange(connection, 100)
     return {"time": time.monotonic()}
-
-
-def _status(hosting: Hosting) -> dict[str, Any]:
-    hosting.poll()
-    is_safe = hosting.survives_crash and (len(hosting.computers) < 3 or hosting.failures_survived > 0)
-    return {"is_safe": is_safe, "host": hosting.host_name}
-
-
-def _play(name: str, folder: str, ticket: str | None) -> None:
-    os.environ["FAILOVER_ROOMS"] = folder
-    operations = {"frames": _frames, "survive": _survive, "status": _status}
-    with share_hosting("org.failover.benchmark.carried", name=name, code=ticket, server=MODULE) as hosting:
-        print(json.dumps({"number": 0, "ticket": hosting.ticket}), flush=True)
-        for request in map(json.loads, sys.stdin):
-            number = request.pop("number")
-            result = operations[request.pop("do")](hosting, **request)
-            print(json.dumps({"number": number, **result}), flush=True)
 
 
 if __name__ == "__main__":
     if len(sys.argv) == 1:
         _serve()
     else:
-        die_with_parent()
-        _play(**json.loads(sys.argv[1]))
+        play(MODULE, {"frames": _frames, "survive": _survive}, **json.loads(sys.argv[1]))
