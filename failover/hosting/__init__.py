@@ -2,18 +2,18 @@
 
 The server is either a script that the library runs, and that calls `attach`, or a part of the player's program.
 
-Underneath is a room whose state is the saved world, and whose rules do nothing. Its match starts with the first
-save. Each module imports only those listed above it:
+Underneath is a room, used through `rooms/own_server.py`. Each module imports only those listed above it:
 
-    game.py            the room's `Game`
-    replies.py         the replies to saves
-    period.py          one period as host, and its pending saves
+    save_queue.py      one server's unconfirmed saves, and their replies
+    world.py           loads and captures the world, for both kinds of server
+    period.py          one period as host, which commits the saves
     addresses.py       chooses the IPv4 addresses of a computer
     locator.py         tracks where the host is, and when clients must reconnect
     availability.py    moves the host role away from a program that cannot serve
-    coordinator.py     runs these parts in the room's session
+    role.py            runs these parts, for both kinds of server
+    coordinator.py     connects the room to a server in the player's process
     carrier/           carries a script's TCP and UDP traffic between the players
-    script/            runs a server script, and replaces the coordinator for it
+    script/            runs a server script, and connects the room to it
     handle.py          `Hosting`, which the program's threads use
     script_handle.py   its variant for a server script
     opening.py         the functions that open and list games

@@ -1,6 +1,6 @@
 """Moves the host role away from a program that has stopped polling or has resigned, if another one can serve.
 
-Such a program publishes its problem as its live value. The role thus never goes to a program that is known to be
+Such a program publishes that in its `Status`. The role thus never goes to a program that is known to be
 no better, and the other players can see what they are waiting for. All of this is policy, and cannot lose a save.
 """
 
@@ -9,13 +9,11 @@ from __future__ import annotations
 import errno
 from contextlib import suppress
 
-from failover import HostChanged, Member, NotHost
-from failover.encoding.displayed_text import displayed_title
+from failover import HostChanged, NotHost
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.period import Period
 from failover.node.member_internals import MemberInternals
-from failover.rooms.player.link import Link
-from failover.rooms.protocol.view import RoomView
+from failover.rooms.own_server import Ability, ServerLink, Status
 
 STEP_S = 0.25
 """The interval of `step`. Durations are counted in steps, because a frozen process cannot poll."""
@@ -27,13 +25,8 @@ PROMOTION_S = 45.0
 """How long it keeps the role for a learner that could serve. This exceeds `Timing.swap_dwell_s`."""
 LATE_POLL_S = 0.75
 """After this long without a poll, other programs go first in an election, unless such gaps are usual."""
-PROBLEM_SIZE_MAX = 400
-_NOT_POLLING = "the game is not responding"
-_RECOVERED = b"\0"
-"""Unlike an empty live value, this one is repeated, so a lost datagram cannot leave a problem standing."""
-_HAS_RESIGNED = b"\1"
-_HEALTHY = (b"", _RECOVERED)
-_WILLING = (*_HEALTHY, _HAS_RESIGNED)
+_HEALTHY = (Ability.READY,)
+_WILLING = (Ability.READY, Ability.RELUCTANT)
 
 
 class Availability:
@@ -41,7 +34,6 @@ class Availability:
 
     def __init__(self, poll_timeout_s: float) -> None:
         self._poll_timeout_s = poll_timeout_s
-        self._polls = 0
         self._idle_s = 0.0
         self._previous_idle_s = 0.0
         self._has_lost_role = False
@@ -49,7 +41,6 @@ class Availability:
         self._resigned: Period | None = None
         self._resignation = ""
         self._since_resignation_s = AVOID_S
-        self._published = b""
         self._final_problem = ""
 
     @property
@@ -61,25 +52,24 @@ class Availability:
     def _is_stalled(self) -> bool:
         return self._idle_s >= self._poll_timeout_s
 
-    def on_resigned(self, period: Period, reason: str, link: Link) -> None:
+    def on_resigned(self, period: Period, reason: str, link: ServerLink) -> None:
         """Record that the program cannot serve now."""
         self._resigned = period
         self._resignation = reason
         self._since_resignation_s = 0.0
-        self._publish(link)
+        link.publish_status(self._status())
 
     def give_up(self, reason: str) -> None:
         """Record that the program will never serve. It then keeps the role only while no other one may serve."""
         self._final_problem = reason
 
-    def step(self, member: Member[RoomView], link: Link, polls: int) -> None:
-        """Check whether the count of the program's polls has changed, and publish the result."""
+    def step(self, link: ServerLink, *, is_active: bool) -> None:
+        """Record whether the program has polled since the last step, and publish the resulting status."""
         self._since_resignation_s += STEP_S
-        if polls == self._polls:
+        if not is_active:
             self._idle_s += STEP_S
-            link.notifier.notify()  # a program that is waiting for events polls again, unless its loop is blocked
+            link.notify()  # a program that is waiting for events polls again, unless its loop is blocked
         else:
-            self._polls = polls
             self._previous_idle_s = self._idle_s
             self._idle_s = 0.0
             if self._has_lost_role:  # a server that is slow to start would otherwise never get to run anywhere
@@ -87,41 +77,37 @@ class Availability:
                 self._poll_timeout_s *= 2
         is_late = self._idle_s >= LATE_POLL_S + self._previous_idle_s
         if self.is_last_choice or is_late:
-            MemberInternals(member).avoid_hosting(4 * STEP_S)
-        self._publish(link)
+            MemberInternals(link.member).avoid_hosting(4 * STEP_S)
+        link.publish_status(self._status())
 
-    async def review_role(self, period: Period, member: Member[RoomView], link: Link) -> None:
+    async def review_role(self, period: Period, link: ServerLink) -> None:
         """On the host, pass the role on if the program cannot serve."""
         if period is self._resigned:
             await period.flush()
-            await self._find_successor(member, link)
+            await self._find_successor(link)
         elif self._is_stalled:
-            self._has_lost_role |= await _hand_over(member, _others_with(member, link, _WILLING))
-        elif period.has_saved:
+            self._has_lost_role |= await _hand_over(link, _others_with(link, _WILLING))
+        elif period.saves.has_saved:
             self._since_resignation_s = AVOID_S
 
-    async def _find_successor(self, member: Member[RoomView], link: Link) -> None:
-        healthy = _others_with(member, link, _HEALTHY)
-        if await _hand_over(member, healthy):
+    async def _find_successor(self, link: ServerLink) -> None:
+        healthy = _others_with(link, _HEALTHY)
+        if await _hand_over(link, healthy):
             return
         # A learner must be promoted first, which happens only under a leader that stays for a while.
         if self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
             return
-        if not await _hand_over(member, _others_with(member, link, _WILLING)) and not self._final_problem:
-            MemberInternals(member).resign()  # another attempt needs a new epoch
+        if not await _hand_over(link, _others_with(link, _WILLING)) and not self._final_problem:
+            MemberInternals(link.member).resign()  # another attempt needs a new epoch
 
-    def _publish(self, link: Link) -> None:
+    def _status(self) -> Status:
         if self._final_problem:
-            self._published = self._final_problem.encode(errors="replace")[:PROBLEM_SIZE_MAX]
-        elif self._is_stalled:
-            self._published = _NOT_POLLING.encode()
-        elif self._resigned is not None and self._resigned.host.is_running():
-            self._published = self._resignation.encode(errors="replace")[:PROBLEM_SIZE_MAX]
-        elif self.is_last_choice:
-            self._published = _HAS_RESIGNED
-        elif self._published:
-            self._published = _RECOVERED
-        link.live.publish(self._published)
+            return Status(Ability.FAILED, self._final_problem)
+        if self._is_stalled:
+            return Status(Ability.UNRESPONSIVE)
+        if self._resigned is not None and self._resigned.host.is_running():
+            return Status(Ability.FAILED, self._resignation)
+        return Status(Ability.RELUCTANT if self.is_last_choice else Ability.READY)
 
 
 def describe_resignation(reason: object) -> str:
@@ -133,33 +119,27 @@ def describe_resignation(reason: object) -> str:
     return str(reason) or "the game has declined"
 
 
-def is_polling(member: bytes, link: Link) -> bool:
-    """Return False if a member has published that its program has stopped polling."""
-    return link.live.latest(link.id).get(member) != _NOT_POLLING.encode()
-
-
-def host_problem(host: HostChanged, link: Link) -> HostUnavailable | None:
+def host_problem(host: HostChanged, link: ServerLink) -> HostUnavailable | None:
     """Return why the host's program is not serving, if it has published a reason."""
-    value = link.live.latest(link.id).get(host.host, b"")
-    if value in _WILLING or (host.host == link.id and value == _NOT_POLLING.encode()):
+    status = link.status_of(host.host)
+    is_own_delay = host.host == link.member.id and status.ability is Ability.UNRESPONSIVE
+    if status.ability in _WILLING or is_own_delay:
         return None
-    problem = displayed_title(value[:PROBLEM_SIZE_MAX].decode(errors="ignore")).rstrip(".")
-    reason = f"{host.name}'s computer cannot run the server: {problem}. Waiting for a computer that can."
+    reason = f"{host.name}'s computer cannot run the server: {status.problem}. Waiting for a computer that can."
     return HostUnavailable(host.name, reason)
 
 
-def _others_with(member: Member[RoomView], link: Link, values: tuple[bytes, ...]) -> set[bytes]:
-    """Return the other connected players that have published one of these values."""
-    published = link.live.latest(link.id)
-    connected = {each.id for each in member.members if each.is_connected and not each.is_witness}
-    return {each for each in connected - {member.id} if published.get(each, b"") in values}
+def _others_with(link: ServerLink, abilities: tuple[Ability, ...]) -> set[bytes]:
+    """Return the other connected players that have published one of these abilities."""
+    connected = {each.id for each in link.member.members if each.is_connected and not each.is_witness}
+    return {each for each in connected - {link.member.id} if link.status_of(each).ability in abilities}
 
 
-async def _hand_over(member: Member[RoomView], candidates: set[bytes]) -> bool:
+async def _hand_over(link: ServerLink, candidates: set[bytes]) -> bool:
     """Start a leadership transfer to the fittest of the candidates, and return whether one can take over."""
-    for successor in MemberInternals(member).next_hosts():
-        if successor in candidates and member.is_host:
+    for successor in MemberInternals(link.member).next_hosts():
+        if successor in candidates and link.member.is_host:
             with suppress(NotHost):  # it is unreachable or closing
-                await member.hand_over(successor)
+                await link.member.hand_over(successor)
                 return True
     return False

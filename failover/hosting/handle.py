@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import re
-import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
@@ -21,29 +20,24 @@ from failover import (
     Prompt,
     StopHost,
     UsageError,
-    WrongVersion,
     fingerprint,
     rooms,
 )
 from failover.events import mark_for_fitness
 from failover.hosting.availability import describe_resignation
-from failover.hosting.coordinator import Coordinator
 from failover.hosting.locator import Destination, HostUnavailable
-from failover.hosting.period import Period, refused_save
+from failover.hosting.period import Period
+from failover.hosting.role import HostRole, Notice
+from failover.hosting.world import Keeper
 from failover.logs import player_logger
 from failover.raft.effects import StopReason
 from failover.rooms import Computer, Reply, Room
-from failover.rooms.room import EventIterator
-from failover.worlds import LiveWorld, show_clock
-from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds import show_clock
 
 log = player_logger()
 
 LEASE_GRACE_S = 0.5
 """How long a poll leaves it to the room's thread to end a period whose lease has run out."""
-SLOW_CAPTURE_S = 0.015
-SLOW_CAPTURES_MAX = 100
-"""This many slow saves in a row cause a warning, if they take most of the program's time."""
 SAVE_ERRORS_MAX = 20
 """How many different causes of failing saves are logged."""
 
@@ -64,6 +58,7 @@ HostingEvent = (
     | rooms.RoomClosed
 )
 """Any event that `Hosting.poll` returns. `str(event)` is a sentence for the player."""
+_Listener = Callable[[Sequence[HostingEvent]], object]
 
 
 class _NoAddress(UsageError, AttributeError):
@@ -80,31 +75,26 @@ class Hosting:
     `BecomeHost` or `StopHost`. `HostChanged` then means that a server can be reached, which may be a new one.
     """
 
-    def __init__(self, room: Room[Any], coordinator: Coordinator, store: LiveWorld) -> None:
+    def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper) -> None:
         self._room = room
-        self._coordinator = coordinator
-        self._link = coordinator.link
-        self._store = store
-        self._store_lock = threading.RLock()
-        """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
-        self._loaded: Period | None = None
+        self._role = role
+        self._keeper = keeper
         self._unread: deque[HostingEvent] = deque()
-        self._listeners: tuple[Callable[[Sequence[HostingEvent]], object], ...] = ()
+        self._listeners: tuple[tuple[_Listener, bool], ...] = ()
+        """Each function, and whether it receives the warnings."""
         self._is_prompt_used = False
         self._logged: set[HostUnavailable] = set()
         self._save_errors: set[str] = set()
         self._lease_lost_at = math.inf
-        self._captured_at = -math.inf
-        self._slow_captures = 0
 
-        # What the events so far have reported. A poll reports the difference from the coordinator's values, so a
+        # What the events so far have reported. A poll reports the difference from the role's values, so a
         # slow reader skips whatever is already over.
         self._period: Period | None = None
         self._destination: Destination | None = None
         self._problem: HostUnavailable | None = None
-        self._unsaved_host: HostChanged | None = None
+        self._notice: Notice | None = None
         self._is_closed = False
-        show_clock(store.clocked, self._room_time)
+        show_clock(keeper.codec.clocked, self._room_time)
 
     def poll(self, timeout: float = 0.0) -> list[HostingEvent]:
         """Return the events since the last call. Call it in every frame, or the host role moves on.
@@ -117,12 +107,12 @@ class Hosting:
             timeout: If there are no events, wait up to this many seconds for one. With `math.inf`, a closed game
                 returns at once.
         """
-        deadline = self._coordinator.clock() + timeout
+        deadline = self._role.clock() + timeout
         while True:
-            change = self._link.notifier.next_change() if timeout > 0 else None
+            change = self._role.link.next_change() if timeout > 0 else None
             is_over = timeout == math.inf and self._room.is_closed
             events = self._take_events()
-            left_s = deadline - self._coordinator.clock()
+            left_s = deadline - self._role.clock()
             if events or change is None or left_s <= 0 or is_over:
                 return events
             with suppress(TimeoutError):
@@ -130,11 +120,15 @@ class Hosting:
 
     def events(self) -> AsyncIterator[HostingEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
-        return EventIterator(self._take_events, self._link, self._unread)
+        return self._role.link.iterate_events(self._take_events, self._unread)
 
-    def add_listener(self, listener: Callable[[Sequence[HostingEvent]], object]) -> None:
-        """Also pass the events of `poll` and `events` to a function; see `Room.add_listener`."""
-        self._listeners += (listener,)
+    def add_listener(self, listener: Callable[[Sequence[HostingEvent]], object], *, warnings: bool = True) -> None:
+        """Also pass the events of `poll` and `events` to a function; see `Room.add_listener`.
+
+        Args:
+            warnings: Pass False if you draw `prompt`, to leave out the `MoveRejected` events that only repeat it.
+        """
+        self._listeners += ((listener, warnings),)
 
     def load(self) -> Any:
         """Return a new copy of the saved world, or None if nothing was ever saved. Call it on each `BecomeHost`.
@@ -146,16 +140,10 @@ class Hosting:
             NotHost: The call is not between `BecomeHost` and `StopHost`, so the copy could be out of date.
             WrongVersion: This program cannot read the save, which is left unchanged.
         """
-        with self._store_lock:
-            period = self._period
-            if period is None:
-                raise NotHost("only the host has the latest world; call load() when poll() returns BecomeHost")
-            try:
-                world = None if period.world is None else self._store.restore(period.world)
-            except Mismatch as error:
-                raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
-            self._loaded = period
-            return world
+        period = self._period
+        if period is None:
+            raise NotHost("only the host has the latest world; call load() when poll() returns BecomeHost")
+        return self._keeper.load(period.saves)
 
     def save(self, world: object, epoch: Epoch) -> Reply[None]:
         """Capture the world, and replicate its changes in the background. This suits every frame.
@@ -175,15 +163,24 @@ class Hosting:
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or this server has not called `load`.
                 The error is also logged, and every player's `prompt` has a warning until a save succeeds.
         """
-        with self._store_lock:
+        with self._keeper.lock:
             period = self._period
+            if isinstance(epoch, Epoch) and period is not None and period.epoch != epoch:
+                period = None
             try:
-                return self._save(world, epoch)
+                if not isinstance(epoch, Epoch):
+                    raise UsageError(
+                        f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}"
+                    )
+                reply = self._keeper.save(world, None if period is None else period.saves)
             except Exception as error:  # many servers ignore it, or lose only the thread that saves
-                if period is not None and (period.epoch == epoch or not isinstance(epoch, Epoch)):
+                if period is not None:
                     period.cannot_save = True
                     self._log_failed_save(error)
                 raise
+            if period is not None:
+                period.cannot_save = False
+            return reply
 
     def resign(self, reason: object = "") -> None:
         """Give up the host role, for example because the server's port is taken. `StopHost` follows.
@@ -195,7 +192,7 @@ class Hosting:
         """
         period = self._period
         if period is not None and not period.stop_reason:
-            self._coordinator.resign(period, describe_resignation(reason))
+            self._role.resign(period, describe_resignation(reason))
 
     def hand_over(self, player: str | Computer) -> Reply[None]:
         """Move the server to another player's computer. Only the host can do this.
@@ -241,7 +238,7 @@ class Hosting:
     @property
     def player_id(self) -> str:
         """Identifies this player across hosts, addresses and restarts, until `leave`. It is not a secret."""
-        return fingerprint(self._link.id)
+        return fingerprint(self._role.link.member.id)
 
     @property
     def computers(self) -> tuple[Computer, ...]:
@@ -249,7 +246,7 @@ class Hosting:
 
         Send the addresses to clients that are not members, such as browsers, which can then try them in turn.
         """
-        addresses = self._coordinator.locator.addresses
+        addresses = self._role.locator.addresses
         return tuple(replace(each, addresses=addresses.get(each.player_id, ())) for each in self._room.computers)
 
     @property
@@ -268,17 +265,17 @@ class Hosting:
         problem = self._shown_problem()
         if problem is not None and (prompt is None or not prompt.is_urgent):
             return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
-        warning = self._warning()
-        if not warning or (prompt is not None and prompt.is_urgent):
+        notice = self._role.notice
+        if notice is None or (prompt is not None and prompt.is_urgent):
             return prompt
         if prompt is None:
-            return Prompt(warning, (), seconds_left=None, is_urgent=False)
-        return replace(prompt, text=f"{warning} {prompt.text}")
+            return Prompt(notice.text, (), seconds_left=None, is_urgent=False)
+        return replace(prompt, text=f"{notice.text} {prompt.text}")
 
     @property
     def name(self) -> str:
         """This player's name as in `computers`. A saved game or `failover try` may have supplied it."""
-        return self._link.name
+        return self._role.link.name
 
     @property
     def code(self) -> str:
@@ -333,33 +330,6 @@ class Hosting:
     def _shown_problem(self) -> HostUnavailable | None:
         return self._problem
 
-    def _warning(self) -> str:
-        host = self._coordinator.unsaved_host
-        return "" if host is None else _unsaved_warning(host)
-
-    def _save(self, world: object, epoch: Epoch) -> Reply[None]:
-        if not isinstance(epoch, Epoch):
-            raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
-        if world is None:
-            raise UsageError(
-                "cannot save None, which load() returns in a new game; "
-                "pass the world, or {} if all of it is in stored(...) variables"
-            )
-        period = self._period
-        if period is None or period.epoch != epoch or period.stop_reason:
-            return refused_save()
-        if period.world is not None and self._loaded is not period:
-            raise UsageError(
-                "this save would erase what earlier hosts have saved; call load() after each BecomeHost, and "
-                "continue with its result"
-            )
-        self._loaded = period
-        began = self._coordinator.clock()
-        data = self._store.capture(world)
-        self._warn_if_slow(began, world, len(data))
-        period.cannot_save = False
-        return period.save(data)
-
     def _log_failed_save(self, error: Exception) -> None:
         cause = re.sub(r"\[.*?\]|\d[\d,.]*", "", str(error))  # indexes, keys and sizes vary between frames
         if cause not in self._save_errors and len(self._save_errors) < SAVE_ERRORS_MAX:
@@ -367,28 +337,29 @@ class Hosting:
             log.error("cannot save the world, so the next host would load an older one: %s", error)
 
     def _take_events(self) -> list[HostingEvent]:
-        self._coordinator.served = self._period  # the program has handled any earlier `StopHost`
-        notices = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
-        notices = [each for each in notices if each != rooms.EventsMissed()]  # there are no `GameEvent`s to miss
-        if notices and isinstance(notices[-1], rooms.RoomClosed):
+        self._role.served = self._period  # the program has handled any earlier `StopHost`
+        room_events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
+        room_events = [each for each in room_events if each != rooms.EventsMissed()]  # there is no `GameEvent`
+        if room_events and isinstance(room_events[-1], rooms.RoomClosed):
             self._is_closed = True
         if self._is_closed:
             self._problem = None
-            events: list[HostingEvent] = [*self._stop_serving(), *notices]
+            reports: list[HostingEvent | Notice] = [*self._stop_serving(), *room_events]
         else:
-            events = [*self._follow_role(), *notices]
-        for listener in self._listeners:
-            listener(events)
+            reports = [*self._follow_role(), *room_events]
+        events = [_as_event(each) for each in reports]
+        for listener, wants_warnings in self._listeners:
+            listener(events if wants_warnings else [each for each in reports if not isinstance(each, Notice)])
         return events
 
-    def _follow_role(self) -> list[HostingEvent]:
+    def _follow_role(self) -> list[HostingEvent | Notice]:
         self._check_lease()
-        events: list[HostingEvent] = []
-        period = self._coordinator.period
+        events: list[HostingEvent | Notice] = []
+        period = self._role.period
         if period is not None and (period is not self._period or period.stop_reason):
             events += self._stop_serving()
             if not period.stop_reason and period.host.is_running():
-                self._period = self._coordinator.served = period
+                self._period = self._role.served = period
                 # `HostChanged` waits for the next poll. If the port is taken and the program resigns, its client
                 # must not connect to the other program that listens there.
                 return [*events, BecomeHost(period.epoch)]
@@ -399,25 +370,10 @@ class Hosting:
         if self._period is None or self._period.host.is_running():
             self._lease_lost_at = math.inf
             return
-        now = self._coordinator.clock()
+        now = self._role.clock()
         self._lease_lost_at = min(self._lease_lost_at, now)
         if now - self._lease_lost_at >= LEASE_GRACE_S:
-            self._period.end(StopReason.LEASE_LOST.value)
-
-    def _warn_if_slow(self, began: float, world: object, size: int) -> None:
-        idle_s = began - self._captured_at
-        self._captured_at = self._coordinator.clock()
-        took_s = self._captured_at - began
-        if self._slow_captures == SLOW_CAPTURES_MAX:
-            return
-        self._slow_captures = self._slow_captures + 1 if took_s > max(SLOW_CAPTURE_S, idle_s) else 0
-        if self._slow_captures == SLOW_CAPTURES_MAX:
-            log.warning(
-                "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s",
-                1000 * took_s,
-                size // 1000,
-                self._store.largest_part(world),
-            )
+            self._period.saves.fail(StopReason.LEASE_LOST.value)
 
     def _stop_serving(self) -> list[StopHost]:
         period, self._period = self._period, None
@@ -426,10 +382,10 @@ class Hosting:
         event = StopHost(period.epoch, period.stop_reason or StopReason.CLOSED.value)
         return [mark_for_fitness(event, period.has_ended_for_fitness)]
 
-    def _follow_host(self) -> list[HostingEvent]:
-        events: list[HostingEvent] = []
-        destination = self._coordinator.destination
-        problem = self._coordinator.problem
+    def _follow_host(self) -> list[HostingEvent | Notice]:
+        events: list[HostingEvent | Notice] = []
+        destination = self._role.destination
+        problem = self._role.problem
         if destination is None:
             if problem is not None:
                 self._destination = None
@@ -442,15 +398,15 @@ class Hosting:
                 self._logged.add(problem)
                 log.warning("%s", problem)
         self._problem = problem
-        host = self._coordinator.unsaved_host
-        if host is not None and host != self._unsaved_host:  # a terminal game prints the prompt only for an event
-            self._unsaved_host = host
-            events.append(rooms.MoveRejected("save", _unsaved_warning(host)))
+        notice = self._role.notice
+        if notice is not None and notice != self._notice:
+            self._notice = notice
+            events.append(notice)
         return events
 
     def _agrees_with_role(self, event: HostChanged) -> bool:
         if self._period is None:
-            return event.host != self._link.id
+            return event.host != self._role.link.member.id
         return event.epoch == self._period.epoch
 
     def _room_time(self) -> float:
@@ -458,8 +414,11 @@ class Hosting:
         period = self._period
         if period is not None and period.host.is_running():
             return period.host.time
-        return self._link.publisher.room_time() if self._link.publisher.latest else 0.0
+        return self._role.link.time
 
 
-def _unsaved_warning(host: HostChanged) -> str:
-    return f"The game cannot be saved because of an error. If {host.name} leaves, recent progress will be lost."
+def _as_event(report: HostingEvent | Notice) -> HostingEvent:
+    """A terminal game prints the prompt only for an event, and programs expect this one for a warning."""
+    if isinstance(report, Notice):
+        return rooms.MoveRejected(report.topic, report.text)
+    return report

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import NoReturn
+from typing import Any, NoReturn
 
 import trio
 
@@ -16,7 +16,6 @@ from failover.logs import player_logger
 from failover.net.addresses import ip_of
 from failover.net.interfaces import Networks
 from failover.node.member_internals import MemberInternals
-from failover.rooms.protocol.view import RoomView
 
 log = player_logger()
 
@@ -51,7 +50,7 @@ class Destination:
 class Locator:
     """Belongs to one member, and runs in its trio loop. Any thread may read the public attributes."""
 
-    def __init__(self, member: Member[RoomView], clock: Callable[[], float], bind: str) -> None:
+    def __init__(self, member: Member[Any], clock: Callable[[], float], bind: str) -> None:
         self._member = member
         self._internals = MemberInternals(member)
         self._clock = clock

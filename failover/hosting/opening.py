@@ -9,23 +9,21 @@ import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from concurrent.futures import wait
 from contextlib import ExitStack, asynccontextmanager
-from dataclasses import replace
 from typing import Any
 
-from failover import UsageError
+from failover import Surroundings, UsageError
 from failover.hosting.carrier.origins import checked_origins
 from failover.hosting.coordinator import Coordinator
-from failover.hosting.game import check_world_arguments, game_class
 from failover.hosting.handle import Hosting
+from failover.hosting.role import HostRole
 from failover.hosting.script.command import find_command
 from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.script_handle import ScriptHosting
-from failover.rooms import Room, SavedRoom, saved_rooms, tryout
-from failover.rooms.opening import open_async, open_in_thread, room_options
-from failover.rooms.rules.schema import PEOPLE_MAX, Schema
-from failover.rooms.session.options import RoomOptions
+from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
+from failover.rooms import Room, SavedRoom, is_tryout, saved_rooms
+from failover.rooms.own_server import game_class, open_async, open_in_thread, server_options
 from failover.util.loop_thread import CTRL_C_POLL_S
-from failover.worlds import LiveWorld, new_codec, new_observer
+from failover.worlds import OpaqueCodec, WorldCodec
 from failover.worlds.declarations import RoomClock
 
 LOWEST_FITNESS = 1
@@ -79,7 +77,8 @@ def share_hosting(
         options: Network options as for `create_room`, such as `relay`, `bind`, `port` and `settings`. They apply
             to the library's own UDP socket.
     """
-    wanted = _room_options(
+    opening = _Opening(
+        "share_hosting",
         game_id,
         name=name,
         code=code,
@@ -94,12 +93,12 @@ def share_hosting(
         poll_timeout_s=poll_timeout_s,
         options=options,
     )
-    hosting = _handle_for(open_in_thread(wanted), wanted)
-    if isinstance(wanted.own_server, Supervisor):
+    hosting = opening.new_handle(open_in_thread(opening.options))
+    if opening.supervisor is not None:
         with ExitStack() as on_interrupt:
             on_interrupt.enter_context(hosting)
-            while not wanted.own_server.settled.done():  # on Windows, Ctrl+C cannot interrupt a longer wait
-                wait([wanted.own_server.settled], CTRL_C_POLL_S)
+            while not opening.supervisor.settled.done():  # on Windows, Ctrl+C cannot interrupt a longer wait
+                wait([opening.supervisor.settled], CTRL_C_POLL_S)
             on_interrupt.pop_all()
     return hosting
 
@@ -109,11 +108,11 @@ async def open_hosting(game_id: str, **options: Any) -> AsyncIterator[Hosting]:
     """Like `share_hosting`, with the same arguments, for an `async with` block under asyncio or trio."""
     call = inspect.signature(share_hosting).bind(game_id, **options)
     call.apply_defaults()
-    wanted = _room_options(**call.arguments)
-    async with open_async(wanted) as room:
-        hosting = _handle_for(room, wanted)  # `room_clock` holds only a weak reference to it
-        if isinstance(wanted.own_server, Supervisor):
-            await wanted.own_server.settled
+    opening = _Opening("open_hosting", **call.arguments)
+    async with open_async(opening.options) as room:
+        hosting = opening.new_handle(room)  # `room_clock` holds only a weak reference to it
+        if opening.supervisor is not None:
+            await opening.supervisor.settled
         yield hosting
 
 
@@ -122,56 +121,67 @@ def saved_games(game_id: str, *, version: int = 1, given_up: bool = False) -> li
     return saved_rooms(_listing_class(game_id, version=version), given_up=given_up)
 
 
-def _room_options(
-    game_id: str,
-    *,
-    name: str,
-    code: str | SavedRoom | None,
-    server: object,
-    origins: object,
-    state_types: Sequence[object],
-    migrate: Callable[[Any, int], Any] | None,
-    fitness: Callable[[], int | None] | None,
-    poll_timeout_s: float,
-    max_players: int,
-    options: dict[str, Any],
-    **attributes: object,
-) -> RoomOptions:
-    check_world_arguments(state_types, migrate)
-    if fitness is not None and not callable(fitness):
-        raise UsageError(f"fitness must be a function, got {fitness!r}")
-    if not isinstance(poll_timeout_s, int | float) or not poll_timeout_s >= 1:
-        raise UsageError(f"poll_timeout_s must be a number of seconds, 1 or more, got {poll_timeout_s!r}")
-    if type(max_players) is not int or not 1 <= max_players <= PEOPLE_MAX:
-        raise UsageError(f"max_players must be an integer from 1 to {PEOPLE_MAX}, got {max_players!r}")
-    if migrate is not None:
-        attributes["migrate"] = staticmethod(migrate)
-    game = game_class(game_id, state_types=state_types, max_players=max_players, **attributes)
-    schema = Schema(game, has_own_server=True, has_script=server is not None)
-    if tryout.is_tryout():
-        poll_timeout_s = math.inf  # for breakpoints
-    if server is None:
-        if origins:
-            raise UsageError("origins applies only together with server; your own sockets must check the Origin")
-        coordinator = Coordinator(poll_timeout_s)
-    else:
-        if migrate is not None or not all(isinstance(each, RoomClock) for each in state_types):
+class _Opening:
+    """Checks the arguments of `share_hosting`, and assembles the parts that they call for."""
+
+    def __init__(
+        self,
+        caller: Caller,
+        game_id: str,
+        *,
+        name: str,
+        code: str | SavedRoom | None,
+        server: object,
+        origins: object,
+        state_types: Sequence[object],
+        version: int,
+        migrate: Migrate | None,
+        fitness: Callable[[], int | None] | None,
+        poll_timeout_s: float,
+        options: dict[str, Any],
+        **attributes: Any,
+    ) -> None:
+        check_world_arguments(state_types, migrate)
+        if fitness is not None and not callable(fitness):
+            raise UsageError(f"fitness must be a function, got {fitness!r}")
+        if not isinstance(poll_timeout_s, int | float) or not poll_timeout_s >= 1:
+            raise UsageError(f"poll_timeout_s must be a number of seconds, 1 or more, got {poll_timeout_s!r}")
+        has_world = migrate is not None or not all(isinstance(each, RoomClock) for each in state_types)
+        if server is not None and has_world:
             raise UsageError("with server=..., pass state_types and migrate to attach() in the server's script")
-        coordinator = Supervisor(find_command(server), checked_origins(origins), poll_timeout_s)
+        if is_tryout():
+            poll_timeout_s = math.inf  # for breakpoints
+        game = game_class(game_id, version=version, migrate=migrate, **attributes)
+        surroundings = options.get("surroundings") or Surroundings()
+        self._fitness = fitness
+        self._keeper = Keeper(caller, state_types, version, migrate, surroundings.clock)
+        self._role = HostRole(poll_timeout_s if server is None else math.inf, surroundings.clock)
+        self.supervisor: Supervisor | None = None
+        codec: WorldCodec = self._keeper.codec
+        if server is not None:
+            codec = OpaqueCodec(codec.model)
+            self.supervisor = Supervisor(
+                self._role,
+                find_command(server),
+                codec,
+                checked_origins(origins),
+                poll_timeout_s,
+                surroundings.entropy,
+            )
+        elif origins:
+            raise UsageError("origins applies only together with server; your own sockets must check the Origin")
+        own_server = self.supervisor or Coordinator(self._role)
+        network = options | {"fitness": self._rate_fitness}
+        self.options = server_options(
+            game, own_server, codec, self._keeper.explain_misfit, code=code, name=name, network=network
+        )
 
-    def rate_fitness() -> int | None:
-        if coordinator.availability.is_last_choice:
+    def new_handle(self, room: Room[Any]) -> Hosting:
+        if self.supervisor is None:
+            return Hosting(room, self._role, self._keeper)
+        return ScriptHosting(room, self._role, self._keeper, self.supervisor.address)
+
+    def _rate_fitness(self) -> int | None:
+        if self._role.availability.is_last_choice:
             return LOWEST_FITNESS  # a learner that can serve then gets this member's vote
-        return fitness() if fitness else None
-
-    network = options | {"fitness": rate_fitness}
-    wanted = room_options(schema, code, name=name, plays=True, relay=options.get("relay"), network=network)
-    return replace(wanted, own_server=coordinator)
-
-
-def _handle_for(room: Room[Any], options: RoomOptions) -> Hosting:
-    if isinstance(options.own_server, Supervisor):
-        codec = new_codec(options.schema.codec.model)
-        return ScriptHosting(room, options.own_server, LiveWorld(codec, new_observer(codec)))
-    assert isinstance(options.own_server, Coordinator)
-    return Hosting(room, options.own_server, LiveWorld(options.schema.codec, options.schema.observer))
+        return self._fitness() if self._fitness else None

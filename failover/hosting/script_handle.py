@@ -4,26 +4,25 @@ from __future__ import annotations
 
 from typing import Any, NoReturn
 
-from failover import Epoch, HostChanged, UsageError, rooms
+from failover import Epoch, HostChanged, UsageError
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
-from failover.hosting.script.supervisor import Supervisor
+from failover.hosting.role import HostRole, Notice
+from failover.hosting.world import Keeper
 from failover.rooms import Room
-from failover.worlds import LiveWorld
 
 
 class ScriptHosting(Hosting):
-    """Reports no roles. `store` serves only to give the client's modules the `room_clock`."""
+    """Reports no roles. The keeper serves only to give the client's modules the `room_clock`."""
 
-    def __init__(self, room: Room[Any], supervisor: Supervisor, store: LiveWorld) -> None:
-        super().__init__(room, supervisor, store)
-        self._supervisor = supervisor
-        self._notice = ""
+    def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper, address: tuple[str, int]) -> None:
+        super().__init__(room, role, keeper)
+        self._address = address
 
     @property
     def address(self) -> tuple[str, int]:
         """See `Hosting`."""
-        return self._supervisor.address
+        return self._address
 
     def load(self) -> NoReturn:
         """Raise UsageError."""
@@ -38,18 +37,12 @@ class ScriptHosting(Hosting):
         raise UsageError("with server=..., call hand_over(), or let the script exit to give up the host role")
 
     def _shown_problem(self) -> HostUnavailable | None:
-        return self._supervisor.problem  # a blocking client may not poll
+        return self._role.problem  # a blocking client may not poll
 
-    def _warning(self) -> str:
-        return self._supervisor.notice
-
-    def _follow_role(self) -> list[HostingEvent]:
-        events = self._follow_host()
-        notice = self._supervisor.notice
-        if notice and notice != self._notice:  # a terminal game prints the prompt only for an event
-            events.append(rooms.MoveRejected("server", notice))
-        self._notice = notice
-        return events
+    def _follow_role(self) -> list[HostingEvent | Notice]:
+        if self._role.notice is None:
+            self._notice = None  # a server's problem is reported again if it recurs
+        return self._follow_host()
 
     def _agrees_with_role(self, event: HostChanged) -> bool:
         return True

@@ -36,6 +36,7 @@ imports only those above it:
     session/        opens, reopens and closes the member
     tryout.py       leads the players of `failover try` into one room
     opening.py      create_room, join_room and the other entry points
+    own_server.py   the interface through which `failover.hosting` uses a room
     local.py        LocalRoom, for unit tests
 """
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import typing
 from collections.abc import AsyncIterator, Callable, Sequence
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import asynccontextmanager
 from functools import partial
 from types import UnionType
 from typing import Any, Protocol
@@ -26,9 +26,9 @@ from failover.rooms.session.options import RoomOptions, check_option_names
 from failover.rooms.session.session import Session, open_session
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
-from failover.rooms.threads.worker import Worker
 from failover.util.loop_thread import LoopThread
 from failover.util.trio_tools import ki_protected
+from failover.util.worker import Worker
 
 log = player_logger()
 
@@ -221,9 +221,8 @@ def room_options(
 @ki_protected
 @asynccontextmanager
 async def _open_session(options: RoomOptions) -> AsyncIterator[Session]:
-    own_server = nullcontext() if options.own_server is None else options.own_server.opened(options)
     open_one = tryout.open_tryout_session if tryout.is_tryout() else open_session
-    async with own_server, open_one(options) as session:
+    async with options.extension.opened(), open_one(options) as session:
         yield session
 
 

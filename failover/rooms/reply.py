@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 import trio
 
-from failover.rooms.threads.worker import Worker
+from failover.util.worker import Worker
 
 _T = TypeVar("_T")
 

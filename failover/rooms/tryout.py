@@ -176,7 +176,7 @@ async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
 
 
 async def _publish_figures(me: Tryout, options: RoomOptions, link: Link) -> NoReturn:
-    me.mark(loop=bool(options.schema.tick_rates) or options.own_server is not None)
+    me.mark(loop=options.has_loop)
     while True:
         if figures := await measure_host(options.schema, link):
             with suppress(OSError):  # on Windows, while the command reads the file

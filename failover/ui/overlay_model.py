@@ -127,7 +127,10 @@ class OverlayModel:
         self._host_departure = ""
         """The notice about a host's disconnection, while it waits for the migration that explains it."""
         self._get_ready()
-        game.add_listener(self._on_events)
+        if isinstance(game, Hosting):
+            game.add_listener(self._on_events, warnings=False)
+        else:
+            game.add_listener(self._on_events)
 
     def notify(self, text: str) -> None:
         """Queue a notice of the game's own."""
@@ -222,8 +225,6 @@ class OverlayModel:
             case PlayerChanged(name=self._lost_host_name):
                 self._lost_host_name = ""
                 return "" if event.change == "disconnected" else str(event)
-            case MoveRejected(move="save" | "server") if isinstance(self._game, Hosting):
-                return ""  # the prompt has this warning
             case MovesDiscarded():  # its own sentence names a file, which only a programmer can use
                 moves = {0: "Some moves were", 1: "1 move was"}.get(event.count, f"{event.count} moves were")
                 return f"You joined the game that continued without you. {moves} discarded."

@@ -237,7 +237,8 @@ class GraphCodec(WorldCodec):
             if not survey.problems:
                 problem = error.problem if isinstance(error, Mismatch) else f"cannot be stored: {describe(error)}"
                 raise Mismatch(problem, "state") from None
-        raise combined("state", survey.problems, survey.summary(self.model.name))
+        declaration = "state_types" if self.model.is_live else f"{self.model.name}.state_types"
+        raise combined("state", survey.problems, survey.summary(declaration))
 
     def _migrate_annotated(self, saved: SavedWorld, convert: Callable[[Any], Any], on_drop: OnDrop) -> Any:
         converter = self.converter

@@ -23,7 +23,7 @@ class Model:
     """Everything that this package knows about a program."""
 
     name: str
-    """The class or the function that receives `state_types`, for messages."""
+    """The class that sets `state_types`, or the function that receives them, for messages."""
     home: str = "__main__"
     """The module that declares `state_types`. Advice is valid source code there, and its imports are followed."""
     version: int = 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import socket
 import sys
@@ -12,23 +13,22 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, NoReturn
 
 import psutil
 
 from failover import UsageError, WrongVersion
 from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.loopback import bind_pair, bind_random_pair
-from failover.hosting.game import check_world_arguments
+from failover.hosting.save_queue import Save, SaveQueue
 from failover.hosting.script import messages
 from failover.hosting.script.crashes import CrashWatch
-from failover.hosting.script.saves import Converter, Migrate, SaveQueue
+from failover.hosting.world import Keeper, Migrate, check_world_arguments
 from failover.logs import player_logger
 from failover.rooms import Reply
-from failover.rooms.threads.worker import Worker
 from failover.util.process_timing import hide_from_debuggers
+from failover.util.worker import Worker
 from failover.worlds import NO_WORLD, show_clock
-from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.failures import describe
 
 log = player_logger()
@@ -37,8 +37,6 @@ DEBUGGING_PORT = 5555
 LISTEN_POLL_S = 0.003
 ASSUMED_LISTENING_S = 0.2
 """If the system does not list this process's sockets, the script counts as listening after this long."""
-CAPTURE_ATTEMPTS = 3
-"""Few servers have a lock, so another thread can spoil one attempt."""
 
 _attach_once = threading.Lock()
 
@@ -70,23 +68,23 @@ def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None
         raise UsageError("attach() was called twice; call it once, in the server's script, and share its result")
     setting = os.environ.pop(messages.VARIABLE, "")
     if not setting:
-        return _DebuggingHost(Converter(state_types, 1, migrate))
+        return _DebuggingHost(Keeper("attach", state_types, 1, migrate, time.monotonic))
     port, secret, version = setting.split()
-    return _ChildHost(Converter(state_types, int(version), migrate), int(port), bytes.fromhex(secret))
+    keeper = Keeper("attach", state_types, int(version), migrate, time.monotonic)
+    return _ChildHost(keeper, int(port), bytes.fromhex(secret))
 
 
 class ServerHost(ABC):
     """A server script's access to the game. `attach` returns one. Any thread may call its methods."""
 
-    def __init__(self, converter: Converter) -> None:
-        self._converter = converter
+    def __init__(self, keeper: Keeper, saves: SaveQueue) -> None:
+        self._keeper = keeper
+        self._saves = saves
         self._port = 0
         self._players: tuple[Player, ...] = ()
-        self._lock = threading.RLock()
-        """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
-        self._received = messages.Start(NO_WORLD, is_from_peer=False)
-        self._latest: bytes | None = None
-        """The world that was last loaded or saved."""
+        self._is_from_peer = False
+        """See `SavedWorld.is_from_peer`."""
+        self._fitted: bytes | None = None
 
     @property
     def address(self) -> tuple[str, int]:
@@ -119,12 +117,11 @@ class ServerHost(ABC):
         Raises:
             WrongVersion: This program cannot read the save, which is left unchanged.
         """
-        with self._lock:
-            try:
-                return self._load()
-            except WrongVersion as error:
-                self._give_up("cannot load the world", error)
-                raise
+        try:
+            return self._keeper.load(self._saves, self._fit)
+        except WrongVersion as error:
+            self._give_up("cannot load the world", error)
+            raise
 
     def save(self, world: object) -> Reply[None]:
         """Capture the world, and replicate its changes in the background. This suits every frame.
@@ -140,55 +137,35 @@ class ServerHost(ABC):
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or the script has not called `load`.
                 This also ends the server, and the players see why.
         """
-        with self._lock:
-            try:
-                self._latest = self._capture(world)
-            except Exception as error:  # many servers ignore it, and would play on without saving
-                self._give_up("cannot save the world", error)
-                raise
-            return self._commit(self._latest)
+        try:
+            reply = self._keeper.save(world, self._saves)
+        except Exception as error:  # many servers ignore it, and would play on without saving
+            self._give_up("cannot save the world", error)
+            raise
+        self._on_saved()
+        return reply
 
     @abstractmethod
-    def _commit(self, data: bytes) -> Reply[None]: ...
+    def _on_saved(self) -> None: ...
 
     @abstractmethod
     def _give_up(self, problem: str, error: BaseException) -> None: ...
 
-    def _load(self) -> Any:
+    def _fit(self, sealed: bytes) -> bytes | None:
+        """Convert the earlier server's world only once, because `migrate` need not be deterministic."""
+
         def warn(path: str) -> None:
             log.warning("dropped %s from the world, because the game no longer has that field", path)
 
-        world, is_from_peer = self._received
-        data = self._latest or self._converter.fit(world, is_from_peer=is_from_peer, on_drop=warn)
-        try:
-            state = None if data is None else self._converter.live.restore(data)
-        except Mismatch as error:
-            raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
-        self._latest = data
-        return state
-
-    def _capture(self, world: object) -> bytes:
-        if world is None:
-            raise UsageError(
-                "cannot save None, which load() returns in a new game; "
-                "pass the world, or {} if all of it is in stored(...) variables"
-            )
-        if self._latest is None and self._received.world != NO_WORLD:
-            raise UsageError(
-                "this save would erase what earlier servers have saved; call load() after attach(), and continue "
-                "with its result"
-            )
-        for _ in range(CAPTURE_ATTEMPTS - 1):
-            with suppress(Exception):
-                return self._converter.live.capture(world)
-        return self._converter.live.capture(world)
+        self._fitted = self._fitted or self._keeper.fit(sealed, is_from_peer=self._is_from_peer, on_drop=warn)
+        return self._fitted
 
 
 class _DebuggingHost(ServerHost):
     """Lets the author run the script directly. Each address is a new player."""
 
-    def __init__(self, converter: Converter) -> None:
-        super().__init__(converter)
+    def __init__(self, keeper: Keeper) -> None:
+        super().__init__(keeper, SaveQueue(None, lambda: None))
         self._by_address: dict[tuple[Any, ...], Player] = {}
         try:
             pair = bind_pair(DEBUGGING_PORT)
@@ -197,21 +174,21 @@ class _DebuggingHost(ServerHost):
         with closing(pair):
             self._port = pair.port
         self._started_at = time.monotonic()
-        show_clock(converter.live.clocked, self._room_time)
+        show_clock(keeper.codec.clocked, self._room_time)
         log.warning("running without a game, for debugging; connect to %s:%d", *self.address)
 
     def player_at(self, address: tuple[Any, ...]) -> Player:
-        with self._lock:
+        with self._keeper.lock:
             if address[:2] not in self._by_address:
                 number = len(self._by_address) + 1
                 self._by_address[address[:2]] = Player(f"player-{number}", f"Player {number}")
                 self._players = tuple(self._by_address.values())
             return self._by_address[address[:2]]
 
-    def _commit(self, data: bytes) -> Reply[None]:
-        reply: Reply[None] = Reply()
-        reply.set_result(None)
-        return reply
+    def _on_saved(self) -> None:
+        with self._keeper.lock:
+            if save := self._saves.take(time.monotonic()):
+                self._saves.confirm(save.number)
 
     def _give_up(self, problem: str, error: BaseException) -> None:
         log.error("%s, which would end the server in a game: %s", problem, error)
@@ -223,8 +200,12 @@ class _DebuggingHost(ServerHost):
 class _ChildHost(ServerHost):
     """Its constructor returns once the player's process has started this server."""
 
-    def __init__(self, converter: Converter, port: int, secret: bytes) -> None:
-        super().__init__(converter)
+    def __init__(self, keeper: Keeper, port: int, secret: bytes) -> None:
+        self._save_due = threading.Event()
+        callbacks = Worker("callbacks", exit_timeout_s=0).__enter__()
+        super().__init__(keeper, SaveQueue(None, self._save_due.set, callbacks=callbacks))
+        self._flush_lock = threading.Lock()
+        """Keeps the saves in order, without making `save` wait for a large one to be sent."""
         self._socket = socket.create_connection((LOOPBACK, port))
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket.settimeout(None)  # the script may have set a default
@@ -236,11 +217,10 @@ class _ChildHost(ServerHost):
         self._latest_reading = 0.0
         self._started = threading.Event()
         self._crashes = CrashWatch(lambda error: self._report(f"crashed with {describe(error)}"))
-        self._saves = SaveQueue(self._send, converter.seal, Worker("callbacks", exit_timeout_s=0).__enter__())
-        show_clock(converter.live.clocked, self._room_time)
-        self._send(messages.Attached(converter.codec.constants_digest, bool(converter.live.clocked)))
+        show_clock(keeper.codec.clocked, self._room_time)
+        self._send(messages.Attached(keeper.codec.constants_digest, bool(keeper.codec.clocked)))
         self._start_thread("control", self._receive)
-        self._start_thread("saves", self._saves.run)
+        self._start_thread("saves", self._send_saves)
         self._started.wait()
         with closing(bind_random_pair(os.urandom)) as pair:
             self._port = pair.port
@@ -258,16 +238,15 @@ class _ChildHost(ServerHost):
         self._crashes.record_player_lookup()
         return player
 
-    def _commit(self, data: bytes) -> Reply[None]:
+    def _on_saved(self) -> None:
         self._crashes.record_save()
-        return self._saves.add(data)
 
     def _give_up(self, problem: str, error: BaseException) -> None:
         log.error("%s: %s", problem, error, stack_info=True, stacklevel=2)
         self._report(f"{problem}: {error}")
 
     def _report(self, problem: str) -> None:
-        self._saves.flush()
+        self._flush()
         with suppress(Exception):  # the process is about to be killed
             sys.stderr.flush()
         self._send(messages.Failed(problem.encode(errors="replace").decode()))
@@ -295,6 +274,20 @@ class _ChildHost(ServerHost):
         with self._send_lock, suppress(OSError):  # `_receive` ends the process
             self._socket.sendall(data)
 
+    def _send_saves(self) -> NoReturn:
+        while True:
+            self._save_due.clear()
+            delay_s = self._saves.due_at - time.monotonic()
+            if delay_s > 0:
+                self._save_due.wait(None if delay_s == math.inf else delay_s)
+            else:
+                self._flush()
+
+    def _flush(self) -> None:
+        with self._flush_lock:
+            if save := self._saves.take(time.monotonic()):
+                self._send(Save(save.number, self._keeper.seal(save.world)))
+
     def _receive(self) -> None:
         buffer = bytearray()
         with suppress(OSError):
@@ -319,16 +312,15 @@ class _ChildHost(ServerHost):
             case messages.Forget():
                 self._by_port.pop(message.port, None)
             case messages.Flush():
-                self._saves.flush()
+                self._flush()
             case messages.Check():
                 try:
-                    self._converter.fit(
-                        message.world, is_from_peer=message.is_from_peer, on_drop=lambda path: None
-                    )
+                    self._keeper.fit(message.world, is_from_peer=message.is_from_peer, on_drop=lambda path: None)
                 except WrongVersion as error:
                     self._send(messages.Misfit(str(error)))
             case messages.Start():
-                self._received = message
+                self._saves.world = None if message.world == NO_WORLD else message.world
+                self._is_from_peer = message.is_from_peer
                 self._started.set()
 
     def _report_listening(self) -> None:

@@ -8,12 +8,12 @@ from typing import NoReturn
 
 import trio
 
-from failover import Closed, MalformedBytes, Member, MemberId, Unreliable
+from failover import Closed, MalformedBytes, MemberId, Unreliable
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import End, Hello, Packet, encode, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
 from failover.node.member_internals import MemberInternals
-from failover.rooms.protocol.view import RoomView
+from failover.rooms.own_server import ServerLink
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
@@ -36,7 +36,7 @@ class Dialer:
 
     def __init__(
         self,
-        member: Member[RoomView],
+        link: ServerLink,
         client: ClientEnd,
         connect_locally: Callable[[bytes], Tunnel | None],
         entropy: Callable[[int], bytes],
@@ -44,8 +44,11 @@ class Dialer:
     ) -> None:
         self.is_suspended = False
         """While this is true, no new tunnel is opened."""
-        self._member = member
-        self._internals = MemberInternals(member)
+        self.waiting_s = 0.0
+        """For how long there has been no tunnel to the current server."""
+        self._link = link
+        self._member = link.member
+        self._internals = MemberInternals(link.member)
         self._client = client
         self._connect_locally = connect_locally
         self._entropy = entropy
@@ -59,7 +62,7 @@ class Dialer:
     def tunnel(self) -> Tunnel | None:
         """The tunnel to the current server, if there is one."""
         tunnel = self._client.tunnel
-        if tunnel is None or tunnel.is_closed or self._server_id != self._member.state.room.server_id:
+        if tunnel is None or tunnel.is_closed or self._server_id != self._link.server_id:
             return None
         return tunnel
 
@@ -77,11 +80,12 @@ class Dialer:
         tunnel = self._client.tunnel
         if isinstance(tunnel, RemoteTunnel) and not tunnel.is_closed:
             tunnel.step(step_s, is_relayed=self._internals.is_relayed(tunnel.peer), sharers=1)
+        self.waiting_s = 0.0 if self.tunnel is not None else self.waiting_s + step_s
 
     async def _keep_dialing(self) -> NoReturn:
         retry_s = HELLO_RETRY_MIN_S
         while True:
-            server_id = self._member.state.room.server_id
+            server_id = self._link.server_id
             leader = self._internals.latest_leader
             if self.tunnel is not None or self.is_suspended or not server_id or leader is None:
                 self._hello = None
@@ -100,7 +104,7 @@ class Dialer:
                 if self._hello is not None:
                     self._send_packets(leader, [self._hello])
                 with trio.move_on_after(retry_s):
-                    while self._member.state.room.server_id == server_id:
+                    while self._link.server_id == server_id:
                         await self._changed.wait()
                 retry_s = min(HELLO_RETRY_GROWTH * retry_s, HELLO_RETRY_MAX_S)
 

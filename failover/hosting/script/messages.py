@@ -2,7 +2,7 @@
 
 They travel over a loopback TCP connection, which leaves the standard streams to the script. The child first sends
 the secret from `VARIABLE`. Each message is then a length and a CBOR array. The child answers each of the player's
-messages with `Done`, in order.
+messages with `Done`, in order. The world in a `Save` is sealed.
 """
 
 from __future__ import annotations
@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from typing import NamedTuple, get_args
 
 import cbor2
+
+from failover.hosting.save_queue import Save
 
 VARIABLE = "FAILOVER_SERVER"
 """Holds the port, the secret in hexadecimal and the game's version, separated by spaces."""
@@ -80,13 +82,6 @@ class Listening(NamedTuple):
     """The script has bound its address."""
 
     port: int
-
-
-class Save(NamedTuple):
-    """A sealed world, which replaces those with lower numbers."""
-
-    number: int
-    world: bytes
 
 
 class Misfit(NamedTuple):

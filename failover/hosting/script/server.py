@@ -3,24 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
+from concurrent.futures import Future
+from functools import partial
 
 import trio
 
-from failover import Member, MemberId, NotHost, OutcomeUnknown, fingerprint
+from failover import MemberId, fingerprint
 from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.packets import Packet, encode
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.period import Period
+from failover.hosting.save_queue import Save
 from failover.hosting.script import messages
 from failover.hosting.script.process import ScriptProcess
 from failover.node.member_internals import HostInternals, MemberInternals
-from failover.rooms.protocol.view import RoomView
+from failover.rooms.own_server import ServerLink
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
 FLUSH_TIMEOUT_S = 2.0
+REFUSALS_MAX = 5
+"""A server that has refused this many connections in a row, and has none, has lost its listener."""
 FROZEN_S = 1.0
 """After this long without an answer from the process, the tunnels fall silent, so that the players notice."""
 
@@ -33,7 +37,7 @@ class Server:
         self,
         server_id: bytes,
         process: ScriptProcess,
-        member: Member[RoomView],
+        link: ServerLink,
         period: Period,
         nursery: trio.Nursery,
         *,
@@ -44,20 +48,22 @@ class Server:
         self.process = process
         self.end: ServerEnd | None = None
         """None until the server is listening."""
-        self.served_s = 0.0
-        """For how long it has been listening under the lease."""
         self.unresponsive_s = 0.0
-        self._member = member
+        self._link = link
         self._period = period
         self._nursery = nursery
         self._entropy = entropy
         self._changed = changed
-        self._unconfirmed: messages.Save | None = None
-        self._save_arrived = Signal()
-        self._saving = trio.CancelScope()
+        self._unconfirmed: Save | None = None
+        """The latest save, until it is committed. If its period ends first, the next one repeats it."""
         self._names: dict[str, str] | None = None
         self._answered_count = 0
         process.on_message = self._on_message
+
+    @property
+    def is_clocked(self) -> bool:
+        """Whether the script reads `room_clock`."""
+        return self.process.attached is not None and self.process.attached.is_clocked
 
     def has_lease(self) -> bool:
         """Return whether the server may act. This reads the clock, so it is false at once after a freeze."""
@@ -66,9 +72,7 @@ class Server:
     def resume(self, period: Period) -> None:
         """Let the saves and the traffic flow. The caller has checked that this period's log names this server."""
         self._period = period
-        self._saving.cancel()
-        self._saving = trio.CancelScope()
-        self._nursery.start_soon(self._commit_saves, period, self._saving)
+        self._submit()
         self._send_clock()
         self._update_players()
         if self.end is not None:
@@ -78,14 +82,10 @@ class Server:
         """Pass the server's latest save to the period."""
         with trio.move_on_after(FLUSH_TIMEOUT_S):
             await self.process.request(messages.Flush())
-        self._submit()
 
     def stop(self) -> None:
         """End the server. It can save nothing after this, so it cannot save that its players have disconnected."""
         self.process.kill()
-        self._saving.cancel()
-        self._submit()
-        self._unconfirmed = None
         if self.end is not None:
             self.end.close()
 
@@ -99,10 +99,19 @@ class Server:
         if not self.has_lease():
             return
         if self.end is not None:
-            self.served_s += step_s
             self.end.step(step_s, HostInternals(self._period.host).is_relayed)
             self.end.flush()
         self.review_players()
+
+    def find_fault(self, freeze_timeout_s: float) -> str:
+        """Return why a server that was listening can no longer serve, or ""."""
+        if self.end is None:
+            return ""
+        if self.unresponsive_s >= freeze_timeout_s:
+            return "is not responding"
+        if self.end.refusal_count >= REFUSALS_MAX and not self.end.open_count:
+            return "does not accept TCP connections on host.address"
+        return ""
 
     def review_players(self) -> None:
         """Close the connections of the players who have crashed or were removed, and update `host.players`."""
@@ -119,14 +128,14 @@ class Server:
             self.end.on_packet_untrusted(sender, packet)
 
     def _may_play(self, member: MemberId) -> bool:
-        is_member = any(each.id == member for each in self._member.members)
-        has_seat = self._member.state.room.find(member) is not None
-        return is_member and has_seat and not MemberInternals(self._member).has_exited(member)
+        is_member = any(each.id == member for each in self._link.member.members)
+        has_seat = any(each.id == member for each in self._link.people)
+        return is_member and has_seat and not MemberInternals(self._link.member).has_exited(member)
 
     def _on_message(self, message: messages.Message) -> None:
-        if isinstance(message, messages.Save):
+        if isinstance(message, Save):
             self._unconfirmed = message
-            self._save_arrived.notify()
+            self._submit()
         elif isinstance(message, messages.Listening):
             self.end = ServerEnd(
                 self.id,
@@ -139,20 +148,15 @@ class Server:
             self._changed.notify()
 
     def _submit(self) -> None:
-        if self._unconfirmed is not None:
-            self._period.save(self._unconfirmed.world)  # a period that is over refuses it
+        if save := self._unconfirmed:
+            reply = self._period.saves.add(save.world)  # a period that is over refuses it
+            reply.add_done_callback(partial(self._on_reply, save))
 
-    async def _commit_saves(self, period: Period, scope: trio.CancelScope) -> None:
-        """A save that fails stays unconfirmed, and is repeated if the server resumes."""
-        with scope, suppress(NotHost, OutcomeUnknown):
-            while True:
-                while (save := self._unconfirmed) is None:
-                    await self._save_arrived.wait()
-                await trio.lowlevel.checkpoint_if_cancelled()
-                await period.save(save.world)
-                self.process.send(messages.Saved(save.number))
-                if self._unconfirmed is save:
-                    self._unconfirmed = None
+    def _on_reply(self, save: Save, reply: Future[None]) -> None:
+        if reply.exception() is None:
+            self.process.send(messages.Saved(save.number))
+            if self._unconfirmed is save:
+                self._unconfirmed = None
 
     def _send_packets(self, member: MemberId, packets: list[Packet]) -> None:
         HostInternals(self._period.host).send_stream((member, encode(each)) for each in packets)
@@ -163,11 +167,10 @@ class Server:
         self.process.send(messages.Clock(time, is_running))
 
     def _update_players(self) -> None:
-        connected = {each.id for each in self._member.members if each.is_connected}
+        connected = {each.id for each in self._link.member.members if each.is_connected}
         if self.end is not None:
             connected.update(self.end.tunnels)
-        people = self._member.state.room.people
-        names = {fingerprint(MemberId(each.id)): each.name for each in people if each.id in connected}
+        names = {fingerprint(MemberId(each.id)): each.name for each in self._link.people if each.id in connected}
         if names != self._names:
             self._names = names
             self.process.send(messages.Players(names))
@@ -176,7 +179,7 @@ class Server:
         if member is None:
             await self.process.request(messages.Forget(port))
             return
-        person = self._member.state.room.find(member)
+        person = next((each for each in self._link.people if each.id == member), None)
         if person is None:
             raise PermissionError("the player has been removed")
         self._update_players()

@@ -20,6 +20,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
@@ -38,7 +39,7 @@ from failover.rooms.host.referee import LiveSource, Referee
 from failover.rooms.host.stalls import STALL_S, off_the_clock
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
-from failover.rooms.protocol.answers import Answer
+from failover.rooms.protocol.answers import Answer, Outcome
 from failover.rooms.protocol.changes import encode_change, encode_room
 from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
@@ -105,7 +106,7 @@ class Proposer:
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
     ) -> None:
-        self._schema = schema
+        self.schema = schema
         self._host = host
         self._referee = Referee(schema, log.on_bug, live=live, earliest_member=lambda: member_presence(host)[0].id)
         self.log = log
@@ -169,19 +170,30 @@ class Proposer:
             if proposal.log_index not in self._host.state.rejected:
                 return proposal.reply
 
+    async def commit_edit(self, edit: Callable[[RoomState], RoomState], record: bytes = b"") -> None:
+        """Commit an edit of a room that has no rules, and thus no timers, ticks or events to run.
+
+        Args:
+            edit: Returns the new room, or its argument if nothing changes. It may be called again.
+            record: The `Change.moves` that make a change count as play.
+        """
+        while True:
+            await trio.lowlevel.checkpoint_if_cancelled()
+            with await self._acquire_quickly():
+                await self._catch_up()
+                proposal = await self._propose_edit(edit, record)
+            await self.wait_for(proposal.log_index)
+            if proposal.log_index not in self._host.state.rejected:
+                return
+
     async def advance(self, *, is_congested: bool) -> Proposal | None:
         """Run the timers and the tick that are due. Propose the change, unless there is none or it can wait."""
-        # `async with` would yield to trio, which polls for I/O, and so can lose the GIL to a busy renderer.
-        try:
-            self._lock.acquire_nowait()
-        except trio.WouldBlock:
-            await self._lock.acquire()
-        try:
+        with await self._acquire_quickly():
             await self._catch_up()
             room, answer = self._run(commands.Tick(), None, self._ticker)
             with off_the_clock(self._host):
                 self.log.review(room)
-            if self._schema.is_streamed and room.revision != self._room.revision:
+            if self.schema.is_streamed and room.revision != self._room.revision:
                 self._stream_tick(room)
                 room = self._room
             if is_congested:
@@ -190,12 +202,10 @@ class Proposer:
                 self._reschedule()
                 return None
             return await self._propose_result(room, answer, b"", None)
-        finally:
-            self._lock.release()
 
     def must_wait(self, *, is_congested: bool) -> bool:
         """Return whether the ticks and timers must wait for a commit."""
-        if is_congested and (not self._schema.is_streamed or self._checkpoints.is_full):
+        if is_congested and (not self.schema.is_streamed or self._checkpoints.is_full):
             return True
         return self._checkpoints.is_far_ahead(self._host.state.room, self._host.time)
 
@@ -230,6 +240,16 @@ class Proposer:
         """Whether every member supports protocol 3."""
         return self._host.version >= PROTOCOL_VERSION
 
+    async def _acquire_quickly(self) -> ExitStack:
+        """`async with` would yield to trio, which polls for I/O, and so can lose the GIL to a busy renderer."""
+        try:
+            self._lock.acquire_nowait()
+        except trio.WouldBlock:
+            await self._lock.acquire()
+        held = ExitStack()
+        held.callback(self._lock.release)
+        return held
+
     def _entry(self, sender: bytes | None, *, plays: bool) -> Command:
         for member in self._host.members:
             if member.id == sender and member.is_connected:
@@ -258,7 +278,7 @@ class Proposer:
         if people != self._people:
             await self._propose(commands.Members(tuple(people)))
             self._people = people
-        for command in self._guests.expired(self._room, self._schema.game.guest_away_s):
+        for command in self._guests.expired(self._room, self.schema.game.guest_away_s):
             await self._propose(command)
 
     async def _count_absent(self, newcomers: Sequence[Presence]) -> None:
@@ -282,13 +302,13 @@ class Proposer:
         self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = _without_idle_offset(migrated(self._schema, start, is_from_peer=self._is_from_peer))
+            room = _without_idle_offset(migrated(self.schema, start, is_from_peer=self._is_from_peer))
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False
         self._encoded = view.encoded
         self._encoded_revision = view.room.revision
-        branch = new_branch(self._host) if self._schema.is_streamed else b""
+        branch = new_branch(self._host) if self.schema.is_streamed else b""
         is_fitted = room is not start
         # A delta names its base by revision, so another encoding of the same room needs a new revision too.
         if is_fitted or room.branch != branch or self._encode(room, agreed) != view.encoded:
@@ -312,7 +332,7 @@ class Proposer:
         self._encoded_revision = room.revision
 
     def _encode(self, room: RoomState, agreed: int) -> bytes:
-        return encode_room(room, agreed, self._schema.protocol_version)
+        return encode_room(room, agreed, self.schema.protocol_version)
 
     async def _propose(
         self, command: Command, request: Request | None = None, sender: bytes | None = None
@@ -347,7 +367,7 @@ class Proposer:
     def _stream_tick(self, room: RoomState) -> None:
         if room.inputs != self._room.inputs:
             room = room.with_fields(input_revision=room.revision)
-        is_streamed = self._ticker.last_run in self._schema.streamed_ticks
+        is_streamed = self._ticker.last_run in self.schema.streamed_ticks
         state = self._checkpoints.record_tick(self._room, room, is_streamed=is_streamed)
         self._room = room
         with self.log.timing_work():
@@ -357,21 +377,39 @@ class Proposer:
     async def _propose_result(
         self, room: RoomState, answer: Answer, moves: object, request: Request | None
     ) -> Proposal:
-        room = _without_idle_offset(self._checkpoints.with_events(self._room, room))
+        before = self._room
+        room = _without_idle_offset(self._checkpoints.with_events(before, room))
+        proposal = await self._propose_change(room, answer, moves, request)
+        self._checkpoints.record_change(before, room)
+        self._reschedule()
+        if room.match:
+            with self.log.timing_work():
+                self._referee.prepare(room)
+        return proposal
+
+    async def _propose_edit(self, edit: Callable[[RoomState], RoomState], record: bytes) -> Proposal:
+        before = self._room
+        room = edit(before)
+        has_changed = room is not before
+        room = room.with_fields(time=self._host.time, revision=before.revision + has_changed)
+        answer = Answer(room.revision, Outcome(value=has_changed if record else None))
+        proposal = await self._propose_change(room, answer, record if has_changed else b"", None)
+        if room.match != before.match:  # an existing deadline is renewed when it is due
+            self._reschedule()
+        return proposal
+
+    async def _propose_change(
+        self, room: RoomState, answer: Answer, moves: object, request: Request | None
+    ) -> Proposal:
         reply = answer.encode()
         with self.log.timing_work():
             encoded = self._encode(room, self._agreed)
             change = encode_change(self._encoded_revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
         # Only now, because a task that is canceled while it appends must leave the working state as it was.
-        self._checkpoints.record_change(self._room, room)
         self._room = room
         self._encoded = encoded
         self._encoded_revision = room.revision
-        self._reschedule()
-        if room.match:
-            with self.log.timing_work():
-                self._referee.prepare(room)
         return Proposal(index, sum(map(len, change)), reply)
 
     def _reschedule(self) -> None:
@@ -386,7 +424,7 @@ class Proposer:
         """Return when the log needs another entry for the streamed ticks, or to record the time; see `TICK_S`."""
         if self._checkpoints.deadline < math.inf:
             return self._checkpoints.deadline
-        has_clocked_model = self._schema.codec.clocked and self._room.phase == "playing"
+        has_clocked_model = self.schema.codec.clocked and self._room.phase == "playing"
         is_waiting = self._room.timers or self._ticker.watches_time or has_clocked_model
         if not is_waiting or self._room.clock.is_stopped:
             return math.inf

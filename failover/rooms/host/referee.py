@@ -156,13 +156,6 @@ class Referee:
                 if not 0 <= command.seat < len(draft.room.players):
                     raise InvalidMove("There is no such seat.")
                 return _run_move(draft, command.move, draft.room.players[command.seat])
-            case commands.Save():
-                if command.state == draft.room.game:
-                    return False
-                draft.room = replace(draft.schema.with_state(draft.room, command.state), phase="playing", match=1)
-                return True
-            case commands.SetServer():
-                draft.room = replace(draft.room, server_id=command.server_id, server_failure=command.failure)
             case _:
                 assert_never(command)
         return None

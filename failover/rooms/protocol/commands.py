@@ -169,21 +169,6 @@ class BotMove:
     move: Move
 
 
-@dataclass(frozen=True)
-class Save:
-    """Replaces the game's state, for `failover.hosting`. The answer's value is whether that has changed it."""
-
-    state: bytes
-
-
-@dataclass(frozen=True)
-class SetServer:
-    """Sets `RoomState.server_id` and `server_failure`. Unlike a save, this is not play."""
-
-    server_id: bytes
-    failure: str
-
-
 # --- from a gateway ---
 
 
@@ -246,7 +231,7 @@ class Malformed:
 OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
 PlayerCommand = Move | Ready | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
 """The commands whose sender must be in the room."""
-HostCommand = Members | Enter | Absent | Expire | BotMove | Save | SetServer
+HostCommand = Members | Enter | Absent | Expire | BotMove
 Command = PlayerCommand | HostCommand | Batch | Tick | GuestJoin | GuestCall | Malformed
 
 _PEOPLE = Converter(tuple[Presence, ...], "members")
@@ -315,10 +300,6 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["expire", command.key]
         case BotMove():
             return ["bot", command.seat, *_move_fields(command.move)]
-        case Save():
-            return ["save", command.state]
-        case SetServer():
-            return ["server", command.server_id, command.failure]
         case AnnounceGateway():
             return ["gateway", command.addresses, command.public_id, command.guest_code]
         case GuestJoin():
@@ -372,10 +353,6 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Expire(key)
         case ["bot", int(seat), int(match), str(name), bytes(arguments)]:
             return BotMove(seat, Move(match, name, arguments))
-        case ["save", bytes(state)]:
-            return Save(state)
-        case ["server", bytes(server_id), str(failure)]:
-            return SetServer(server_id, failure)
         case ["gateway", list(addresses), str(public_id), str(guest_code)]:
             if all(isinstance(each, str) for each in addresses):
                 return AnnounceGateway(tuple(addresses), public_id, guest_code)

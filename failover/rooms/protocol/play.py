@@ -16,14 +16,16 @@ from failover.rooms.protocol.answers import Answer, Outcome
 from failover.rooms.protocol.changes import Change, parse_change_untrusted, parse_part_untrusted
 from failover.rooms.protocol.commands import Command, is_guest_move, parse_command_untrusted
 from failover.rooms.protocol.state import RoomState
+from failover.worlds.annotated.conversion import encode
+
+SAVE_RECORD = encode(["save", b""])
+"""The `Change.moves` of a save by a game's own server. The delta holds the world."""
 
 
 def record_of(command: Command, answer: Answer) -> object:
-    """Return `Change.moves`: the encoding of a move or a save, the list of a batch's moves that ran, or b""."""
+    """Return `Change.moves`: the encoding of a move, the list of a batch's moves that ran, or b""."""
     if isinstance(command, commands.Move) or is_guest_move(command):
         return commands.encode_command(command)
-    if isinstance(command, commands.Save) and answer.outcome.value:
-        return commands.encode_command(commands.Save(b""))  # the delta already holds the state
     if isinstance(command, commands.Batch) and answer.outcome.error is None:
         count = len(answers.batch_outcomes(answer.outcome))
         return commands.plain_moves(command)[:count]

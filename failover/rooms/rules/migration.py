@@ -220,6 +220,8 @@ def _needs_migrate(schema: Schema, room: RoomState, part: _Part) -> bool:
 
 def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> WrongVersion:
     version = schema.game.version
+    if schema.explain_misfit is not None:
+        return schema.explain_misfit(room.version or version, problem)
     method = schema.qualified(part.migrate)
     ending = "The saved game is unchanged."
     if room.version == version:  # joining again also opens a saved room

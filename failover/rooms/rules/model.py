@@ -13,7 +13,7 @@ from failover.worlds import Model, SavedWorld, is_entry, value_codec
 from failover.worlds.annotated.conversion import type_hints
 
 
-def model_of(kind: type[Game[Any]], *, is_live: bool = False) -> Model:
+def model_of(kind: type[Game[Any]]) -> Model:
     """Return what a game class declares about its state."""
     return Model(
         name=kind.__name__,
@@ -23,7 +23,6 @@ def model_of(kind: type[Game[Any]], *, is_live: bool = False) -> Model:
         entries=_listed_types(kind),
         type_codecs=TYPE_CODECS,
         excluded=(Game,),
-        is_live=is_live,
     )
 
 

@@ -9,9 +9,9 @@ import functools
 import inspect
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, TypeVar
+from typing import Any
 
-from failover import MalformedBytes, UsageError
+from failover import MalformedBytes, UsageError, WrongVersion
 from failover.node.recovery.pauses.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player
 from failover.rooms.protocol.state import RoomState, Timer
@@ -19,12 +19,11 @@ from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, P
 from failover.rooms.rules.model import model_of, saved_world
 from failover.rooms.rules.saved_types import saved_lobby_layout
 from failover.worlds import (
-    OpaqueCodec,
-    SavedWorld,
     SharingWarnings,
     StaticCache,
     WorkingCopy,
     World,
+    WorldCodec,
     new_codec,
     new_observer,
     new_working_copy,
@@ -40,8 +39,6 @@ from failover.worlds.annotated.conversion import (
     type_hints,
 )
 from failover.worlds.annotated.shapes import NeedsAnnotation, too_large
-
-T = TypeVar("T")
 
 PAYLOAD_MAX = 60_000
 """The size limit, in bytes, for the arguments of a move or timer and for the return value of a move."""
@@ -139,21 +136,13 @@ class Message:
         return self.converter.load(decode_untrusted(data))
 
 
-class _NoWorkingCopy:
-    """A game's own server has the objects. Its room runs only the default hooks, which need no state."""
-
-    def create(self, setup: Callable[[], object]) -> bytes:
-        raise UsageError("only the first save can start a game that has its own server")
-
-    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
-        return saved.data, change(None)
-
-    def prepare(self, saved: SavedWorld) -> None:
-        pass
-
-
 class Schema:
-    """Everything that a room needs to know about a game. Use `schema_of` to get one."""
+    """Everything that a room needs to know about a game. Use `schema_of` to get one.
+
+    Args:
+        codec: Stores the state, in place of the codec that the class implies.
+        explain_misfit: Words the error for a saved state that does not fit, given its version and the problem.
+    """
 
     def __init__(
         self,
@@ -161,14 +150,14 @@ class Schema:
         is_legacy: bool = False,
         *,
         is_strict: bool = False,
-        has_own_server: bool = False,
-        has_script: bool = False,
+        codec: WorldCodec | None = None,
+        explain_misfit: Callable[[int, object], WrongVersion] | None = None,
     ) -> None:
         _check_attributes(kind)
         self._is_legacy = is_legacy
         self.game = kind()
-        model = model_of(kind, is_live=has_own_server)
-        self.codec = OpaqueCodec(model) if has_script else new_codec(model, is_test=is_strict, is_legacy=is_legacy)
+        self.codec = codec or new_codec(model_of(kind), is_test=is_strict, is_legacy=is_legacy)
+        self.explain_misfit = explain_misfit
         self.observer = new_observer(self.codec)
         lobby_type = _declared_type(kind, "lobby_type")
         self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
@@ -229,8 +218,6 @@ class Schema:
 
     def new_working_copy(self) -> WorkingCopy:
         """Return what holds the game's objects for one period as host."""
-        if self.codec.model.is_live:
-            return _NoWorkingCopy()
         return new_working_copy(self.codec, self.observer)
 
     def load(self, room: RoomState) -> Any:
@@ -319,6 +306,12 @@ def schema_of(kind: type[Any]) -> Schema:
 _cached_schema: Callable[[Any], Schema] = functools.cache(Schema)
 
 
+def check_version(name: str, version: object) -> None:
+    """Raise UsageError unless `version` is a valid value for `Game.version`."""
+    if type(version) is not int or not 1 <= version <= GAME_VERSION_MAX:
+        raise UsageError(f"{name} must be an integer from 1 to {GAME_VERSION_MAX:,}, got {version!r}")
+
+
 def _check_attributes(kind: type[Game[Any]]) -> None:
     name = kind.__name__
     if not isinstance(getattr(kind, "id", None), str) or not kind.id:
@@ -330,8 +323,7 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
             f"{name} needs 1 <= min_players <= max_players, and at most {PEOPLE_MAX} players and spectators; got "
             f"min_players={kind.min_players}, max_players={kind.max_players}, max_spectators={kind.max_spectators}"
         )
-    if type(kind.version) is not int or not 1 <= kind.version <= GAME_VERSION_MAX:
-        raise UsageError(f"{name}.version must be an integer from 1 to {GAME_VERSION_MAX:,}, got {kind.version!r}")
+    check_version(f"{name}.version", kind.version)
     check_delay(f"{name}.continue_after_s", kind.continue_after_s)
     if not isinstance(kind.guest_away_s, int | float) or not kind.guest_away_s >= 0:
         raise UsageError(f"{name}.guest_away_s must be a number of seconds, 0 or more, got {kind.guest_away_s!r}")

@@ -20,7 +20,7 @@ from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
-from failover.rooms.protocol.versions import CHANGES_VERSION, version_refusal
+from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX, version_refusal
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.session.departure import leave
@@ -172,6 +172,8 @@ class Arrival:
             saved.delete(path)
             if refused_by := refused_game_version(error):
                 raise NotAdmitted(version_refusal(refused_by, version)) from error
+            if isinstance(error, NotAdmitted):  # the refusal may name the other game's id
+                error.args = (str(error).replace(f"{OWN_SERVER_SUFFIX})", ")"),)
             raise
         summary = Summary(version, self._link.name, constants=self._options.schema.codec.constants_digest)
         summary = summary.with_keys(codes.key_of(self._options.code or ""))
@@ -204,8 +206,8 @@ class Arrival:
         self, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
     ) -> None:
         world = check_saved(self._options.schema, path, ticket, storage)
-        if world is not None and self._options.own_server is not None:
-            await self._options.own_server.check_saved(world)
+        if world is not None:
+            await self._options.extension.check_saved(world)
 
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = summary.with_keys(codes.key_of(ticket or ""))

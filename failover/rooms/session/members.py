@@ -43,8 +43,7 @@ async def open_room_member(
     )
     member = await stack.enter_async_context(opening)
     link.attach(member)
-    if options.own_server is not None:
-        options.own_server.attach(member, link, options)
+    options.extension.attach(member, link, options)
     return member
 
 
@@ -88,8 +87,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         legacy = LegacyProposer(host, proposer)
         runner = legacy
         tasks.append(legacy.keep_time)
-    if options.own_server is not None:
-        tasks.append(partial(options.own_server.serve, link, host, proposer))
+    tasks.append(partial(options.extension.serve, link, host, proposer))
     await serve(
         options.schema, host, runner, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread, link.streamed
     )

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from contextlib import AbstractAsyncContextManager
-from dataclasses import dataclass, replace
+from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import Any, Protocol
+from typing import Any
 
 import failover
 from failover.rooms import codes
-from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.host.proposer import Proposer
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
@@ -29,11 +29,14 @@ _SESSION_ARGUMENTS = {"machine", "storage", "ticket", "create", "serve", "name"}
 _NETWORK_OPTIONS = {*inspect.signature(failover.open_member).parameters, *_GATEWAY_OPTIONS} - _SESSION_ARGUMENTS
 
 
-class OwnServer(Protocol):
-    """The calls with which a session runs `failover.hosting`. All are made in the member's trio loop."""
+class Extension:
+    """The calls with which a session runs a higher layer, all in the member's trio loop. These do nothing."""
 
-    def opened(self, options: RoomOptions) -> AbstractAsyncContextManager[None]:
+    commits_often = False
+
+    def opened(self) -> AbstractAsyncContextManager[None]:
         """Return a block that surrounds the whole session."""
+        return nullcontext()
 
     async def check_saved(self, saved: SavedWorld) -> None:
         """Raise WrongVersion if the server could not load the world of a saved room that is about to open."""
@@ -47,7 +50,7 @@ class OwnServer(Protocol):
     async def run(self) -> None:
         """Run until the member stops."""
 
-    async def serve(self, link: Link, host: failover.Host[RoomView], proposer: CommandRunner) -> None:
+    async def serve(self, link: Link, host: failover.Host[RoomView], proposer: Proposer) -> None:
         """Run while the member is the host. The state fits this program, but `attach` may be yet to come."""
 
     async def finish(self) -> None:
@@ -68,7 +71,7 @@ class RoomOptions:
     network: dict[str, Any]
     """The remaining keyword arguments, for `open_member` and for the gateway."""
     runtime: Runtime = Runtime()
-    own_server: OwnServer | None = None
+    extension: Extension = field(default_factory=Extension)
 
     @property
     def code(self) -> str | None:
@@ -76,6 +79,11 @@ class RoomOptions:
         if isinstance(self.target, str):
             return codes.cleaned(self.target)
         return None
+
+    @property
+    def has_loop(self) -> bool:
+        """Whether the state may change many times a second."""
+        return bool(self.schema.tick_rates) or self.extension.commits_often
 
     @cached_property
     def surroundings(self) -> failover.Surroundings:
@@ -86,7 +94,7 @@ class RoomOptions:
         """Return the keyword arguments for `open_member`."""
         options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
         options["settings"] = room_settings(options.get("settings"))
-        if self.schema.tick_rates or self.own_server is not None:
+        if self.has_loop:
             options["settings"] = _with_short_log(options["settings"])
         options["surroundings"] = filtering_disk_callbacks(self.surroundings)
         return options

@@ -241,8 +241,7 @@ class Session:
 
     def _on_event(self, event: failover.Event) -> None:
         self.link.on_event(event)
-        if self._options.own_server is not None:
-            self._options.own_server.on_event(event)
+        self._options.extension.on_event(event)
         if isinstance(event, failover.Stopped):
             self._stopped_by = event.error
             if isinstance(event.error, Superseded):
@@ -263,8 +262,7 @@ class Session:
             nursery.start_soon(self._run_link)
             if self._gateway is not None:
                 nursery.start_soon(self._gateway.run, member, link)
-            if self._options.own_server is not None:
-                nursery.start_soon(self._options.own_server.run)
+            nursery.start_soon(self._options.extension.run)
             await self._close_requested.wait()
             with trio.CancelScope(shield=True):  # leaving stops the member, which cancels this task
                 await self._depart(member)
@@ -279,8 +277,7 @@ class Session:
     async def _depart(self, member: Member[RoomView]) -> None:
         """Give the pending calls some time to be answered, and then leave the cluster if the seat is not kept."""
         link = self.link
-        if self._options.own_server is not None:
-            await self._options.own_server.finish()
+        await self._options.extension.finish()
         with trio.move_on_after(CLOSE_TIMEOUT_S):
             await self._wait_for_calls()
             await link.stop_streaming()

@@ -2,7 +2,6 @@
 
 A room that runs in the program's trio loop uses none of this.
 
-    worker.py     a thread for calls that may block, such as the program's callbacks
-    output.py     writes the library's log records and messages in such a thread
+    output.py     writes the library's log records and messages in another thread
     catch_up.py   lets the room's thread run during `poll`, if the game has kept the GIL
 """

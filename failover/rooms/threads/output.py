@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from contextvars import ContextVar, copy_context
 from functools import partial
 
-from failover.rooms.threads.worker import Worker
+from failover.util.worker import Worker
 
 STALL_S = 0.05
 """Once a write has been pending for this long, no caller waits for it or for later ones."""

@@ -116,7 +116,7 @@ class Survey:
         """The problems, starting with those closest to the root."""
         return list(self._problems.values())
 
-    def summary(self, game: str) -> str:
+    def summary(self, declaration: str) -> str:
         """Return the line that follows the problems. It ends with the entries, so that they are easy to copy."""
         sentences = []
         later = self._other_modules()
@@ -125,12 +125,12 @@ class Survey:
             sentences.append(f"Also list {names}, unless the state will never hold their classes.")
         if imports := self._imports.union(*(each.imports for each in later)):
             statements = ", ".join(f"`{each}`" for each in sorted(imports))
-            sentences.append(f"The rules then need {statements}.")
+            sentences.append(f"The entries need {statements}.")
         if (len(self._problems) > 1 or later) and self.entries:
             entries = [*self.entries, *(each.text for each in later)]
             if self._needs_edits:
                 sentences.append("These entries fix only some of the problems.")
-            sentences.append(f"The suggested entries for {game}.state_types: {', '.join(entries)}")
+            sentences.append(f"The suggested entries for {declaration}: {', '.join(entries)}")
         return " ".join(sentences)
 
     def _other_modules(self) -> list[Source]:

@@ -14,7 +14,7 @@ import pytest
 import trio
 
 from failover import NotHost
-from failover.hosting.period import Period
+from failover.hosting.save_queue import SaveQueue
 from failover.rooms import Reply
 from tests.integration.hosting.support.programs import host_among
 from tests.support.tiers import long_after
@@ -165,14 +165,14 @@ async def test_no_confirmed_move_is_lost(arena, seed):
 
 
 async def test_the_check_finds_a_save_that_is_confirmed_too_early(arena, monkeypatch):
-    original = Period.save
+    original = SaveQueue.add
 
-    def save(period, world):
-        original(period, world)
+    def save(saves, world):
+        original(saves, world)
         reply = Reply()
         reply.set_result(None)
         return reply
 
-    monkeypatch.setattr(Period, "save", save)
+    monkeypatch.setattr(SaveQueue, "add", save)
     with pytest.raises(AssertionError, match="a confirmed move was lost"):
         await Evening(arena, 0).run()

@@ -11,7 +11,7 @@ import trio
 
 from failover import BecomeHost, NotHost, OutcomeUnknown, StopHost, UsageError
 from failover.hosting import saved_games
-from failover.hosting.period import INTERVAL_S
+from failover.hosting.save_queue import INTERVAL_S
 from failover.rooms import MovesDiscarded, Split
 from tests.integration.hosting.support.programs import GAME_ID, host_among
 from tests.support.tiers import long

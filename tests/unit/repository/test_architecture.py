@@ -17,6 +17,7 @@ import failover
 import failover.hosting
 import failover.machines
 import failover.rooms
+import failover.rooms.own_server
 import failover.testing
 import failover.ui
 import failover.worlds
@@ -61,6 +62,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.recovery.interruption",
         "failover.node.recovery.pauses.outage_watch",
         "failover.node.recovery.replay",
+        "failover.state.application",
     ),
     "ui": (
         "failover.ui",
@@ -86,6 +88,8 @@ WORLDS_INTERFACE = [
     f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
+WITHOUT_IO = {"failover/hosting/script/phases.py"}
+ROOMS_FOR_HOSTING = {f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__}
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
@@ -112,7 +116,7 @@ KNOW_THE_WORLD = {
         "storage/scanned_files",
         "rooms/game",
         "rooms/threads/catch_up",
-        "rooms/threads/worker",
+        "util/worker",
         "rooms/host/loop_times",
         "worlds/checks/observers",
         "worlds/environment/clocks",
@@ -121,7 +125,6 @@ KNOW_THE_WORLD = {
         "rooms/saved",
         "hosting/carrier/callers",
         "hosting/script/attachment",
-        "hosting/script/saves",
         "ui/pygame",
         "ui/pyglet",
         "ui/terminal",
@@ -187,6 +190,28 @@ def worlds_breaks(tree: ast.AST) -> Iterator[str]:
             yield f"{name} is not part of the interface of failover.worlds"
 
 
+def io_breaks(tree: ast.AST) -> Iterator[str]:
+    for name in imported(tree):
+        if not within(name, "failover.Epoch", *PURE_LIBRARY):
+            yield f"a state machine without I/O imports {name}"
+
+
+def hosting_breaks(tree: ast.AST) -> Iterator[str]:
+    """Yield each use of a room that bypasses `rooms/own_server.py`."""
+    for name in imported(tree):
+        if name.startswith("failover.rooms.") and name not in PUBLIC_IN_ROOMS | ROOMS_FOR_HOSTING:
+            yield f"{name} is not part of the interface between hosting and rooms"
+    for node in walk(tree):
+        match node:
+            case ast.Attribute(value=ast.Name(id="rooms"), attr=name) if name not in failover.rooms.__all__:
+                yield f"hosting uses rooms.{name}, which is not public"
+            case ast.Attribute(value=ast.Name(id="member" | "host") | ast.Attribute(), attr="state"):
+                yield "hosting reads the room's state from a member or a host"
+            case ast.Attribute(value=ast.Attribute(attr="_room" | "link" | "_link" | "log"), attr=name):
+                if name.startswith("_"):
+                    yield f"hosting uses the room's private attribute {name}"
+
+
 def http_server_breaks(tree: ast.AST) -> Iterator[str]:
     for name in imported(tree):
         if within(name, *ONLY_FOR_THE_MEMBER_API):
@@ -228,6 +253,10 @@ def breaks(path: str, source: str) -> list[str]:
             found += guest_breaks(tree, parts[1])
         if parts[1] != "worlds":
             found += worlds_breaks(tree)
+        if path in WITHOUT_IO:
+            found += io_breaks(tree)
+        if parts[1] == "hosting":
+            found += hosting_breaks(tree)
         if parts[1] == "http" and parts[2] != "member_api":
             found += http_server_breaks(tree)
     else:
@@ -305,6 +334,13 @@ def test_every_public_name_is_documented():
         ("failover/net/peer.py", "from random import Random"),
         ("failover/node/bootstrap/startup.py", "import os\nkey = os.urandom(32)"),
         ("failover/hosting/handle.py", "from failover.worlds.graph_codec import GraphCodec"),
+        ("failover/hosting/period.py", "from failover.rooms.host.proposer import Proposer"),
+        ("failover/hosting/period.py", "from failover.rooms.own_server import Proposer"),
+        ("failover/hosting/period.py", "from failover.rooms import tryout"),
+        ("failover/hosting/period.py", "from failover import rooms\nrooms.tryout.is_tryout()"),
+        ("failover/hosting/period.py", "self.host.state.room"),
+        ("failover/hosting/handle.py", "self._room._link"),
+        ("failover/hosting/script/phases.py", "import trio"),
         ("failover/worlds/codec.py", "from failover.rooms.game import Game"),
         ("failover/monitor/page.py", "import pyglet"),
         ("failover/ui/layout.py", "import pyglet"),

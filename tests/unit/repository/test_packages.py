@@ -27,12 +27,12 @@ ORDERS = {
     " environment static codec annotated_codec graph_codec opaque_codec observer working_copy live_world checks"
     " __init__",
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
-    " host legacy machine guests saved session tryout opening local __init__",
-    "failover.hosting": "game replies period addresses locator availability coordinator carrier script handle"
-    " script_handle opening __init__",
+    " host legacy machine guests saved session tryout opening own_server local __init__",
+    "failover.hosting": "save_queue world period addresses locator availability role coordinator carrier script"
+    " handle script_handle opening __init__",
     "failover.hosting.carrier": "packets outbox channel loopback pipe tunnel callers origins client_end ports"
     " server_end __init__",
-    "failover.hosting.script": "messages saves crashes attachment command containment process server dialer"
+    "failover.hosting.script": "messages crashes attachment command containment process server dialer phases"
     " supervisor __init__",
     "failover.ui": "launcher start_model overlay_model terminal theme layout screen start_view overlay_view pygame"
     " pyglet __init__",

@@ -31,8 +31,6 @@ EXAMPLES = [
     commands.Enter(b"Cyn", "Cyn", True),
     commands.Absent(2),
     commands.BotMove(0, MOVE),
-    commands.Save(b"world"),
-    commands.SetServer(b"server", "Ada's server has stopped."),
     commands.AnnounceGateway(("10.0.0.1:8350",), "id", "code"),
     commands.GuestJoin(CALLER, "code", "Gil"),
     commands.GuestCall(CALLER, 3, "call", MOVE),

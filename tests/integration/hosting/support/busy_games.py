@@ -55,7 +55,7 @@ def _link(delay_s, profile, seed):
 
 async def _play(programs, fault, seed, nursery):
     ada, *others = programs
-    engine = ada.hosting._link.member._parts.engine
+    engine = ada.hosting._room._link.member._parts.engine
     engine.with_core(lambda core, _: core.set_exit_commitment(sha256(EXIT_SECRET).digest()))
     await trio.sleep(3)  # the members become voters
     confirmed = []
@@ -101,7 +101,7 @@ async def _save_every_frame(program, confirmed):
 
 def _send_exit_notices(program, engine):
     """Act as the watchdog, which needs a real socket."""
-    members = sorted(engine.view.members - {program.hosting._link.id})
+    members = sorted(engine.view.members - {program.hosting._room._link.id})
     for (notice, *_), address in engine.with_peers(
         lambda peers, _: peers.prepare_exit_notices(members, EXIT_SECRET)
     ):

@@ -238,7 +238,7 @@ def test_blocked_output_is_bounded_and_reports_what_it_drops(monkeypatch):
 EXITING = """
 import atexit, logging, threading, time
 from failover.rooms.threads.output import guarded_output
-from failover.rooms.threads.worker import Worker
+from failover.util.worker import Worker
 
 is_exiting = threading.Event()
 atexit.register(is_exiting.set)

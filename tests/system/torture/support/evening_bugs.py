@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 
 import trio
 
-from failover.hosting.period import Period
+from failover.hosting.save_queue import SaveQueue
 from failover.hosting.script.messages import Start
 from failover.hosting.script.process import ScriptProcess
 from failover.hosting.script.supervisor import Supervisor
@@ -60,7 +60,7 @@ def pause_has_no_prompt() -> None:
 
 
 def save_is_confirmed_before_its_commit() -> None:
-    save = Period.save
+    save = SaveQueue.add
 
     def save_and_confirm(self, world):
         save(self, world)
@@ -68,27 +68,27 @@ def save_is_confirmed_before_its_commit() -> None:
         reply.set_result(None)
         return reply
 
-    Period.save = save_and_confirm
+    SaveQueue.add = save_and_confirm
 
 
 def next_server_loads_a_stale_save() -> None:
     """A server script starts from the save that its computer had twenty saves ago."""
     worlds = deque(maxlen=20)
-    step = Supervisor._step
+    step = Supervisor._check_script
     send = ScriptProcess.send
 
-    def step_and_remember(self):
-        world = self._member.state.room.game
+    def step_and_remember(self, **facts):
+        world = self._role.link.member.state.room.game
         if world and world not in worlds:
             worlds.append(world)
-        step(self)
+        step(self, **facts)
 
     def send_oldest(self, message):
         if isinstance(message, Start) and worlds:
             message = message._replace(world=worlds[0])
         send(self, message)
 
-    Supervisor._step = step_and_remember
+    Supervisor._check_script = step_and_remember
     ScriptProcess.send = send_oldest
 
 

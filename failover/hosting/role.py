@@ -1,0 +1,161 @@
+"""This computer's periods as host, for both kinds of server, and what the program's threads read about them."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Literal, NoReturn
+
+import trio
+
+import failover
+from failover import HostChanged
+from failover.hosting.availability import Availability
+from failover.hosting.locator import Destination, HostUnavailable, Locator
+from failover.hosting.period import Period
+from failover.logs import player_logger
+from failover.node.member_internals import MemberInternals
+from failover.raft.effects import StopReason
+from failover.rooms import InvalidMove, Player
+from failover.rooms.own_server import Ability, ServerLink
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected
+
+log = player_logger()
+
+SLOW_SAVE_S = 2.0
+LAST_SAVE_S = 60.0
+"""How long closing waits for the pending saves. They fail much sooner if the other players are unreachable."""
+
+
+@dataclass(frozen=True)
+class Notice:
+    """A warning for the player that does not interrupt the game."""
+
+    topic: Literal["save", "server"]
+    text: str
+    host: HostChanged | None = None
+    """The host that it concerns, if the next host should cause the same notice again."""
+
+
+@ki_protected
+class HostRole:
+    """Outlives a member that is reopened. Any thread may read the public attributes."""
+
+    def __init__(self, poll_timeout_s: float, clock: Callable[[], float]) -> None:
+        self.availability = Availability(poll_timeout_s)
+        self.clock = clock
+        self.link: ServerLink
+        self.locator: Locator
+        self.period: Period | None = None
+        """The latest period as host, which may have ended."""
+        self.served: Period | None = None
+        """The period for which the program itself may still be running a server. `Hosting` sets this."""
+        self.destination: Destination | None = None
+        self.problem: HostUnavailable | None = None
+        self.notice: Notice | None = None
+        self.is_closing = False
+        self._review_due = Signal()
+
+    def resign(self, period: Period, reason: str) -> None:
+        """See `Hosting.resign`. Any thread may call this."""
+
+        def report() -> None:
+            self.availability.on_resigned(period, reason, self.link)
+            self._review_due.notify()
+            self.link.notify()
+
+        period.saves.stop(StopReason.HANDED_OVER.value)
+        self.link.run_soon(report)
+
+    def on_linked(self, link: ServerLink) -> None:
+        """See `OwnServer`."""
+        self.link = link
+        self.locator = Locator(link.member, self.clock, link.bind)
+        self.is_closing = False
+
+    def on_event(self, event: failover.Event) -> None:
+        """See `OwnServer`."""
+        if isinstance(event, failover.StopHost) and self.period is not None and self.period.epoch == event.epoch:
+            self.period.has_ended_for_fitness = event.is_for_fitness
+            self.period.saves.fail(event.reason)
+            self.link.notify()
+        self.locator.on_event(event)
+
+    def step(self, *, is_active: bool) -> None:
+        """See `Availability.step`. If this computer is the host, it then reviews whether to keep the role."""
+        self.availability.step(self.link, is_active=is_active)
+        self._review_due.notify()
+
+    def publish(
+        self, destination: Destination | None, problem: HostUnavailable | None, notice: Notice | None
+    ) -> None:
+        """Replace what the program sees, and wake it if that has changed."""
+        if (destination, problem, notice) != (self.destination, self.problem, self.notice):
+            self.notice = notice
+            self.destination = destination
+            self.problem = problem
+            self.link.notify()
+
+    async def hold(self, period: Period, run_server: Callable[[Period], Awaitable[None]]) -> None:
+        """Commit a new period's saves beside its server, until the server function is canceled."""
+        if self.is_closing:
+            return
+        self.period = period
+        self.link.notify()
+        try:
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(period.commit_saves)
+                nursery.start_soon(self._stop_if_stalled, period)
+                nursery.start_soon(self._review_role, period)
+                await run_server(period)
+        finally:
+            period.saves.fail(StopReason.CLOSED.value)  # unless `on_event` has had the exact reason
+            self.link.notify()
+
+    async def prepare_handover(self, successor: Player) -> None:
+        """See `OwnServer`."""
+        if self.link.status_of(successor.id).ability is Ability.UNRESPONSIVE:
+            raise InvalidMove(f"{successor.name}'s game is not responding, and cannot host.")
+        if self.period is not None:
+            await self.period.flush_earlier()
+
+    async def finish(self) -> None:
+        """See `OwnServer`."""
+        self.is_closing = True
+        period = self.period
+        if period is None or not period.host.is_running():
+            return
+        period.saves.stop(StopReason.CLOSED.value)
+        began = trio.current_time()
+        with trio.move_on_after(SLOW_SAVE_S) as first_wait:
+            await period.flush()
+        if first_wait.cancelled_caught:
+            log.warning("waiting for the last save to reach the other players")
+            with trio.move_on_at(began + LAST_SAVE_S):
+                await period.flush()
+        period.saves.fail(StopReason.CLOSED.value)
+        if period.saves.has_failed:
+            log.warning("closed before the last save was confirmed; the game may continue from an earlier one")
+
+    async def _review_role(self, period: Period) -> NoReturn:
+        while True:
+            await self._review_due.wait()
+            if not self.is_closing:
+                with suppress(failover.Closed):
+                    await self.availability.review_role(period, self.link)
+
+    async def _stop_if_stalled(self, period: Period) -> None:
+        """Stop a server whose play a failure would undo, and start another once the log commits again.
+
+        The next server needs a new epoch. The election for it waits, because a full disk cannot store a vote.
+        """
+        await period.wait_until_stalled()
+        period.saves.stop(StopReason.HANDED_OVER.value)
+        self.link.notify()
+        await period.log.wait_for(period.log.applied_index + 1)
+        with trio.move_on_after(SLOW_SAVE_S):  # a longer wait would have no prompt, unlike one for the next host
+            await period.flush()
+        if not self.is_closing:
+            MemberInternals(self.link.member).resign()

@@ -1,0 +1,184 @@
+"""Loads and captures the world for both kinds of server, and advises the author when that goes wrong.
+
+Only the reaction to an error differs, and that is up to the caller: a server in the player's process keeps running
+with a warning, whereas a script is ended.
+"""
+
+from __future__ import annotations
+
+import math
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Any, Literal
+
+from failover import UsageError, WrongVersion
+from failover.hosting.save_queue import SaveQueue, refused_save
+from failover.logs import player_logger
+from failover.rooms import Reply, is_tryout
+from failover.rooms.own_server import world_model
+from failover.worlds import (
+    LiveWorld,
+    OnDrop,
+    SavedWorld,
+    Unreadable,
+    is_entry,
+    new_codec,
+    new_observer,
+    seal,
+    unseal_untrusted,
+)
+from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds.failures import describe
+
+log = player_logger()
+
+Migrate = Callable[[Any, int], Any]
+Caller = Literal["share_hosting", "open_hosting", "attach"]
+
+SCRIPT_CAPTURE_ATTEMPTS = 3
+"""Few scripts have a lock, so another thread can spoil one attempt, and a failure would end the server."""
+SLOW_CAPTURE_S = 0.015
+SLOW_CAPTURES_MAX = 100
+"""This many slow saves in a row cause a warning, if they take most of the program's time."""
+
+
+class Keeper:
+    """Holds the game's classes. Each of the program's servers has a `SaveQueue` of its own. It is thread-safe.
+
+    Args:
+        caller: The function to which the author has passed `state_types` and `migrate`.
+    """
+
+    def __init__(
+        self,
+        caller: Caller,
+        state_types: Sequence[object],
+        version: int,
+        migrate: Migrate | None,
+        clock: Callable[[], float],
+    ) -> None:
+        self.codec = new_codec(world_model(caller, state_types, version))
+        self.lock = threading.RLock()
+        """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
+        self._live = LiveWorld(self.codec, new_observer(self.codec, samples=is_tryout()))
+        self._caller = caller
+        self._is_script = caller == "attach"
+        self._version = version
+        self._migrate = migrate
+        self._clock = clock
+        self._loaded: SaveQueue | None = None
+        """The queue of the latest server that has called `load`."""
+        self._captured_at = -math.inf
+        self._slow_captures = 0
+
+    def load(self, saves: SaveQueue, fit: Callable[[bytes], bytes | None] = lambda world: world) -> Any:
+        """See `Hosting.load`. `fit` converts an earlier server's world, unless the room has already done so."""
+        with self.lock:
+            data = saves.world
+            if data is not None and not saves.has_saved:
+                data = fit(data)
+            try:
+                world = None if data is None else self._live.restore(data)
+            except Mismatch as error:
+                raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
+            self._loaded = saves
+            return world
+
+    def save(self, world: object, saves: SaveQueue | None) -> Reply[None]:
+        """See `Hosting.save`. `saves` is None if the server's period as host is over."""
+        if world is None:
+            raise UsageError(
+                "cannot save None, which load() returns in a new game; "
+                "pass the world, or {} if all of it is in stored(...) variables"
+            )
+        with self.lock:
+            if saves is None or saves.stop_reason:
+                return refused_save()
+            if saves.world is not None and not saves.has_saved and self._loaded is not saves:
+                start = "attach()" if self._is_script else "each BecomeHost"
+                raise UsageError(
+                    f"this save would erase what earlier servers have saved; call load() after {start}, and "
+                    "continue with its result"
+                )
+            began = self._clock()
+            data = self._capture(world)
+            self._warn_if_slow(began, world, len(data))
+            return saves.add(data)
+
+    def seal(self, data: bytes) -> bytes:
+        """Return a captured world in the form that a process without the game's classes can hold."""
+        return seal(SavedWorld(data, self.codec.shape, self.codec.record_constants(data), self._version))
+
+    def fit(self, sealed: bytes, *, is_from_peer: bool, on_drop: OnDrop) -> bytes | None:
+        """Reverse `seal`, and convert the world to this program's classes. Raises WrongVersion."""
+        saved = None
+        try:
+            saved = unseal_untrusted(sealed, is_from_peer=is_from_peer)
+            if saved is None:
+                return None
+            if saved.version < self._version and self._migrate is not None:
+                convert = partial(self._run_migrate, self._migrate, saved.version)
+                return self.codec.capture(self.codec.migrate(saved, convert, on_drop))
+            if saved.shape == self.codec.shape:
+                return saved.data
+            return self.codec.capture(self.codec.restore(saved, on_drop))
+        except Mismatch as error:
+            raise self.explain_misfit(saved.version if saved else self._version, error) from None
+
+    def explain_misfit(self, version: int, problem: object) -> WrongVersion:
+        """Return the error for a world that was saved by `version` of the game, and that does not fit."""
+        sentences = [
+            f"The saved world, from version {version} of the game, does not fit version {self._version}:",
+            f"{problem}.",
+        ]
+        is_current = version == self._version
+        if is_current:  # joining again also opens a saved game
+            sentences.append("If you have not edited the game, install the release that the other players have.")
+        if not isinstance(problem, Unreadable):
+            sentences.append(self._remedy(is_current=is_current))
+        return WrongVersion(" ".join([*sentences, "The saved game is unchanged."]))
+
+    def _remedy(self, *, is_current: bool) -> str:
+        if is_current and self._is_script:
+            return f"Otherwise, pass version={self._version + 1} to share_hosting and migrate to attach."
+        if is_current:
+            return f"Otherwise, pass version={self._version + 1} and migrate to {self._caller}."
+        return "Correct migrate." if self._migrate else f"Pass migrate to {self._caller}, to convert it."
+
+    def _run_migrate(self, migrate: Migrate, version: int, world: Any) -> Any:
+        try:
+            converted = migrate(world, version)
+        except Exception as error:
+            log.exception("migrate raised an exception")
+            raise self.explain_misfit(version, f"migrate raised {describe(error)}") from error
+        return world if converted is None else converted
+
+    def _capture(self, world: object) -> bytes:
+        for _ in range(SCRIPT_CAPTURE_ATTEMPTS - 1 if self._is_script else 0):
+            with suppress(Exception):
+                return self._live.capture(world)
+        return self._live.capture(world)
+
+    def _warn_if_slow(self, began: float, world: object, size: int) -> None:
+        idle_s = began - self._captured_at
+        self._captured_at = self._clock()
+        took_s = self._captured_at - began
+        if self._slow_captures == SLOW_CAPTURES_MAX:
+            return
+        self._slow_captures = self._slow_captures + 1 if took_s > max(SLOW_CAPTURE_S, idle_s) else 0
+        if self._slow_captures == SLOW_CAPTURES_MAX:
+            advice = "save less often, or make the world smaller"
+            with suppress(Exception):  # another thread may be changing the world, which must not fail the save
+                advice = self._live.largest_part(world)
+            message = "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s"
+            log.warning(message, 1000 * took_s, size // 1000, advice)
+
+
+def check_world_arguments(state_types: object, migrate: object) -> None:
+    """Raise UsageError unless these arguments have the right types."""
+    if not isinstance(state_types, list | tuple) or (state_types and not any(map(is_entry, state_types))):
+        raise UsageError(f"state_types must be a list of modules and classes, as in [model], got {state_types!r}")
+    if migrate is not None and not callable(migrate):
+        raise UsageError(f"migrate must be a function, got {migrate!r}")

@@ -1,0 +1,322 @@
+"""The interface through which `failover.hosting` uses a room. That package imports no other private module here.
+
+A game with its own server is a room whose state is the saved world, and whose rules do nothing. Its match starts
+with the first save. The room supplies the seats, the saved games and the handling of pauses and splits.
+"""
+
+from __future__ import annotations
+
+import enum
+import math
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import AsyncIterator, Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, NoReturn, TypeVar
+
+import trio
+
+from failover import Host, Member, UsageError, WrongVersion
+from failover.encoding.displayed_text import displayed_title
+from failover.node.recovery.pauses.outage_watch import check_delay
+from failover.rooms.game import Game, GameContext, Player
+from failover.rooms.host.proposer import Proposer
+from failover.rooms.opening import open_async, open_in_thread, room_options
+from failover.rooms.player.link import Link, LinkState
+from failover.rooms.protocol.commands import TICK_S, Tick
+from failover.rooms.protocol.play import SAVE_RECORD
+from failover.rooms.protocol.state import RoomState
+from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
+from failover.rooms.protocol.view import RoomView
+from failover.rooms.reply import CALLBACK_WORKER
+from failover.rooms.room import EventIterator
+from failover.rooms.rules.model import TYPE_CODECS
+from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
+from failover.rooms.saved import SavedRoom
+from failover.rooms.session.options import Extension, RoomOptions
+from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
+from failover.worlds import Model, SavedWorld, WorkingCopy, WorldCodec
+
+__all__ = [
+    "PROBLEM_SIZE_MAX",
+    "Ability",
+    "OwnServer",
+    "ServerLink",
+    "Status",
+    "WorldLog",
+    "game_class",
+    "open_async",
+    "open_in_thread",
+    "server_options",
+    "world_model",
+]
+
+T = TypeVar("T")
+
+PROBLEM_SIZE_MAX = 400
+FAILING_SAVES_VALID_S = 2.0
+"""A host repeats its report of failing saves four times a second, and several in a row may be lost."""
+
+
+class Ability(enum.Enum):
+    """Whether a computer can run the server. Each value is what its player publishes as the live value."""
+
+    READY = b"\0"
+    RELUCTANT = b"\1"
+    """It has resigned recently, but would try again."""
+    UNRESPONSIVE = b"the game is not responding"
+    FAILED = None
+    """It cannot serve now, and publishes the reason instead."""
+
+
+@dataclass(frozen=True)
+class Status:
+    """What a computer reports to the others about its server."""
+
+    ability: Ability
+    problem: str = ""
+    """Why the computer cannot serve, without a period, or "" if it can."""
+
+
+class ServerLink:
+    """One member's room. Other threads may only read the properties, and call what comes from the notifier."""
+
+    def __init__(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
+        self.member: Member[Any] = member
+        self.name = link.name
+        self.bind: str = options.network.get("bind", "::")
+        self.callbacks = CALLBACK_WORKER.get()
+        """Runs the program's callbacks, unless the room is in the program's own trio loop."""
+        self.run_soon = link.notifier.run_soon
+        self.notify = link.notifier.notify
+        self.next_change = link.notifier.next_change
+        self._member = member
+        self._link = link
+
+    @property
+    def polls(self) -> int:
+        """How often the program has asked for events."""
+        return self._link.notifier.polls
+
+    @property
+    def is_paused(self) -> bool:
+        """See `Room.is_paused`."""
+        return self._link.connectivity.paused is not None
+
+    @property
+    def time(self) -> float:
+        """An estimate of the room's clock."""
+        return self._link.publisher.room_time() if self._link.publisher.latest else 0.0
+
+    @property
+    def people(self) -> list[Player]:
+        """Everyone who has a seat, connected or not."""
+        return self._member.state.room.people
+
+    @property
+    def server_id(self) -> bytes:
+        """See `RoomState.server_id`."""
+        return self._member.state.room.server_id
+
+    @property
+    def server_failure(self) -> str:
+        """See `RoomState.server_failure`."""
+        return self._member.state.room.server_failure
+
+    async def watch_roster(self, on_change: Callable[[], None]) -> NoReturn:
+        """Call a function now, and whenever `people`, `server_id` or `server_failure` has changed."""
+        reported = None
+        while True:
+            room = self._member.state.room
+            roster = room.players, room.server_id, room.server_failure
+            if roster != reported:
+                reported = roster
+                on_change()
+            await self._member.state.changed.wait()
+
+    def iterate_events(self, take: Callable[[], list[T]], unread: deque[T]) -> AsyncIterator[T]:
+        """Return an iterator like that of `Room.events`, for the events that a function returns."""
+        return EventIterator(take, self._link, unread)
+
+    def publish_status(self, status: Status) -> None:
+        """Replace the status that the other players see."""
+        value = status.ability.value or status.problem.encode(errors="replace")[:PROBLEM_SIZE_MAX]
+        # An empty value also means READY, but is not repeated, so it could not reliably replace a problem.
+        if status.ability is not Ability.READY or self._live_value(self.member.id):
+            self._link.live.publish(value)
+
+    def status_of(self, member: bytes) -> Status:
+        """Return the latest status that a member has published."""
+        value = self._live_value(member) or Ability.READY.value
+        ability = next((each for each in Ability if each.value == value), Ability.FAILED)
+        if ability in (Ability.READY, Ability.RELUCTANT):
+            return Status(ability)
+        return Status(ability, displayed_title(value[:PROBLEM_SIZE_MAX].decode(errors="ignore")).rstrip("."))
+
+    def report_failing_saves(self) -> None:
+        """Report once that this computer's server is running, but cannot save."""
+        self._link.live.report_failing_saves()
+
+    def has_failing_saves(self, member: bytes) -> bool:
+        """Return whether another member has just reported that."""
+        reported_at = self._link.live.saves_failed_at.get(member, -math.inf)
+        return trio.current_time() - reported_at < FAILING_SAVES_VALID_S
+
+    def _live_value(self, member: bytes) -> bytes:
+        return self._link.live.latest(self.member.id).get(member, b"")
+
+
+class WorldLog:
+    """The log during one period as host. Each method returns once its entry is committed."""
+
+    def __init__(self, host: Host[RoomView], proposer: Proposer) -> None:
+        self.host: Host[Any] = host
+        self._host = host
+        self._proposer = proposer
+
+    @property
+    def world(self) -> bytes | None:
+        """The latest committed world, or None if nothing was ever saved."""
+        room = self._host.state.room
+        return room.game if room.match else None
+
+    @property
+    def applied_index(self) -> int:
+        """The log index of the latest applied entry."""
+        return self._host.state.index
+
+    @property
+    def is_time_stale(self) -> bool:
+        """Whether `record_time` is due for a game that reads the clock."""
+        return self._host.time >= self._host.state.room.time + TICK_S
+
+    async def wait_for(self, index: int) -> None:
+        """Wait until the entry at `index` has been applied."""
+        await self._proposer.wait_for(index)
+
+    async def save(self, world: bytes) -> None:
+        """Replace the world. If that changes it, this counts as play."""
+        await self._proposer.commit_edit(partial(self._with_world, world), SAVE_RECORD)
+
+    async def set_server(self, server_id: bytes, failure: str) -> None:
+        """Replace `ServerLink.server_id` and `server_failure`."""
+        await self._proposer.commit_edit(lambda room: replace(room, server_id=server_id, server_failure=failure))
+
+    async def record_time(self) -> None:
+        """Log the time, from which the next host would continue."""
+        await self._proposer.commit(Tick())
+
+    def _with_world(self, world: bytes, room: RoomState) -> RoomState:
+        if world == room.game:
+            return room
+        return self._proposer.schema.with_state(room, world).with_fields(phase="playing", match=1)
+
+
+class OwnServer(Extension, ABC):
+    """The calls with which a room runs a game's own server, in addition to those of `Extension`."""
+
+    commits_often = True
+
+    @abstractmethod
+    def on_linked(self, link: ServerLink) -> None:
+        """Switch to a newly opened member, before `run` and before any of its events."""
+
+    @abstractmethod
+    async def run_as_host(self, log: WorldLog) -> None:
+        """Run while the member is the host. The world fits this program's codec."""
+
+    @abstractmethod
+    async def prepare_handover(self, successor: Player) -> None:
+        """Get ready for `Room.hand_over`, or refuse it by raising `InvalidMove`."""
+
+    def attach(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
+        """See `Extension`."""
+        link.prepare_handover = self.prepare_handover
+        self.on_linked(ServerLink(member, link, options))
+
+    async def serve(self, link: Link, host: Host[RoomView], proposer: Proposer) -> None:
+        """See `Extension`."""
+        await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
+        if not link.notifier.is_closed:
+            await self.run_as_host(WorldLog(host, proposer))
+
+
+class _HostedGame(Game[Any]):
+    min_players = 1
+    join_in_progress = True
+
+    def setup(self, ctx: GameContext) -> None:
+        """The first save starts the match, so this is never called."""
+
+
+class _NoWorkingCopy:
+    """The server has the objects. The room runs only the default hooks, which need no state."""
+
+    def create(self, setup: Callable[[], object]) -> bytes:
+        raise UsageError("only the first save can start a game that has its own server")
+
+    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+        return saved.data, change(None)
+
+    def prepare(self, saved: SavedWorld) -> None:
+        pass
+
+
+class _HostedSchema(Schema):
+    def qualified(self, name: str) -> str:
+        return name  # the author has passed it as an argument, and has written no class
+
+    def new_working_copy(self) -> WorkingCopy:
+        return _NoWorkingCopy()
+
+
+def game_class(
+    game_id: str,
+    *,
+    version: int,
+    max_players: int = PEOPLE_MAX,
+    continue_after_s: float | None = None,
+    migrate: Callable[[Any, int], Any] | None = None,
+) -> type[Game[Any]]:
+    """Return the `Game` that stands for these arguments of `share_hosting`, or raise UsageError."""
+    size_max = APPLICATION_ID_SIZE_MAX - len(OWN_SERVER_SUFFIX)
+    if not isinstance(game_id, str) or not 0 < len(game_id) <= size_max:
+        raise UsageError(
+            f'game_id must have 1 to {size_max} characters, as in "org.example.arena", got {game_id!r:.120}'
+        )
+    if type(max_players) is not int or not 1 <= max_players <= PEOPLE_MAX:
+        raise UsageError(f"max_players must be an integer from 1 to {PEOPLE_MAX}, got {max_players!r}")
+    check_version("version", version)
+    check_delay("continue_after_s", continue_after_s)
+    attributes: dict[str, object] = {
+        "id": checked_application_id(game_id) + OWN_SERVER_SUFFIX,
+        "version": version,
+        "max_players": max_players,
+        "continue_after_s": continue_after_s,
+    }
+    if migrate is not None:
+        attributes["migrate"] = staticmethod(migrate)
+    return type("HostedGame", (_HostedGame,), attributes)
+
+
+def world_model(caller: str, state_types: Sequence[object], version: int) -> Model:
+    """Describe a server's world. `caller` is the function to which the author has passed `state_types`."""
+    entries = list(state_types)
+    return Model(caller, version=version, entries=entries, type_codecs=TYPE_CODECS, excluded=(Game,), is_live=True)
+
+
+def server_options(
+    game: type[Game[Any]],
+    server: OwnServer,
+    codec: WorldCodec,
+    explain_misfit: Callable[[int, object], WrongVersion],
+    *,
+    code: str | SavedRoom | None,
+    name: str,
+    network: dict[str, Any],
+) -> RoomOptions:
+    """Return the argument for `open_in_thread` or `open_async`. See `Schema` and `create_room`."""
+    schema = _HostedSchema(game, codec=codec, explain_misfit=explain_misfit)
+    options = room_options(schema, code, name=name, plays=True, relay=network.get("relay"), network=network)
+    return replace(options, extension=server)
