@@ -50,8 +50,7 @@ class Coordinator(OwnServer):
 
     async def run_as_host(self, log: WorldLog) -> None:
         """See `OwnServer`."""
-        link = self._role.link
-        await self._role.hold(Period(log, link.run_soon, link.callbacks), self._outlast_server)
+        await self._role.hold(log, self._outlast_server)
 
     async def prepare_handover(self, successor: Player) -> None:
         """See `OwnServer`."""

@@ -6,8 +6,8 @@ either commits it before the next host starts, or never. Nothing is forwarded to
 
 from __future__ import annotations
 
+import math
 import threading
-from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import NoReturn
@@ -18,9 +18,8 @@ from failover import MemberId, NotHost, OutcomeUnknown
 from failover.hosting.save_queue import SaveQueue
 from failover.node.member_internals import HostInternals
 from failover.node.recovery.pauses.stall_watch import STALLED_S, Delivery
-from failover.rooms.own_server import WorldLog
+from failover.rooms.own_server import ServerLink, WorldLog
 from failover.util.signals import Signal
-from failover.util.worker import Worker
 
 PROGRESS_POLL_S = 0.25
 
@@ -28,9 +27,7 @@ PROGRESS_POLL_S = 0.25
 class Period:
     """Any thread may use the attributes. The methods belong to the member's trio loop."""
 
-    def __init__(
-        self, log: WorldLog, run_soon: Callable[[Callable[[], None]], None], callbacks: Worker | None
-    ) -> None:
+    def __init__(self, log: WorldLog, link: ServerLink) -> None:
         self.log = log
         self.host = log.host
         self.epoch = log.host.epoch
@@ -40,9 +37,9 @@ class Period:
         self._changed = Signal()
         self.saves = SaveQueue(
             log.world,
-            partial(run_soon, self._changed.notify),
+            partial(link.run_soon, self._changed.notify),
             has_lease=log.host.is_running,
-            callbacks=callbacks,
+            callbacks=link.callbacks,
             committing_thread=threading.get_ident(),
         )
         self._sent_after_index = 0
@@ -56,8 +53,11 @@ class Period:
     async def commit_saves(self) -> NoReturn:
         """Commit each waiting save, until the server function is canceled."""
         while True:
-            if self.saves.due_at > trio.current_time():
-                with trio.move_on_at(self.saves.due_at):
+            due_at = self.saves.due_at
+            if due_at == math.inf:
+                await self._changed.wait()
+            elif due_at > trio.current_time():
+                with trio.move_on_at(due_at):
                     await self._changed.wait()
             elif save := self.saves.take(trio.current_time()):
                 self._sent_after_index = self.log.applied_index

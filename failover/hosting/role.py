@@ -18,7 +18,7 @@ from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
 from failover.raft.effects import StopReason
 from failover.rooms import InvalidMove, Player
-from failover.rooms.own_server import Ability, ServerLink
+from failover.rooms.own_server import Ability, ServerLink, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
@@ -98,11 +98,11 @@ class HostRole:
             self.problem = problem
             self.link.notify()
 
-    async def hold(self, period: Period, run_server: Callable[[Period], Awaitable[None]]) -> None:
-        """Commit a new period's saves beside its server, until the server function is canceled."""
+    async def hold(self, world_log: WorldLog, run_server: Callable[[Period], Awaitable[None]]) -> None:
+        """Start a period, and commit its saves beside its server, until the server function is canceled."""
         if self.is_closing:
             return
-        self.period = period
+        period = self.period = Period(world_log, self.link)
         self.link.notify()
         try:
             async with trio.open_nursery() as nursery:

@@ -63,7 +63,7 @@ class SaveQueue:
         self.committing_thread = committing_thread
         self._on_due = on_due
         self._has_lease = has_lease
-        self._lock = threading.Lock()
+        self._lock = threading.RLock()  # a signal handler may save
         self._waiting: _Batch | None = None
         """The saves that are confirmed when `world` is committed."""
         self._in_flight: dict[int, _Batch] = {}
@@ -94,16 +94,25 @@ class SaveQueue:
         with self._lock:
             if self.stop_reason:
                 return refused_save()
-            is_needed = world != self.world or not (self.is_pending or self._has_lease())
-            is_first = is_needed and self._waiting is None
-            if is_first:
-                self._waiting = _Batch()
-            self.world = world
-            self.has_saved = True
+            is_first = self._replace(world)
             reply = self._new_reply()
         if is_first:
             self._on_due()
         return reply
+
+    def forward(self, world: bytes, on_commit: Callable[[], None]) -> None:
+        """Like `add`, for a save that another queue has paced. If it fails, `on_commit` is never called."""
+        with self._lock:
+            if self.stop_reason:
+                return
+            self._replace(world)
+            if batch := self._latest_batch():
+                batch.is_awaited = True
+                batch.on_commit.append(on_commit)
+        if batch is None:
+            on_commit()
+        else:
+            self._on_due()
 
     def latest_reply(self) -> Reply[None]:
         """Return a reply that completes with the saves so far."""
@@ -128,7 +137,11 @@ class SaveQueue:
             is_waiting = self._waiting is not None
         if is_waiting:
             self._on_due()
-        _call_all([partial(each.set_result, None) for each in _take_replies(batches)])
+        for batch in batches:
+            for on_commit in batch.on_commit:
+                on_commit()
+        if replies := _take_replies(batches):
+            _call_all([partial(each.set_result, None) for each in replies])
 
     def stop(self, reason: str) -> None:
         """Refuse further saves. The pending ones can still be committed."""
@@ -158,8 +171,21 @@ class SaveQueue:
         if is_earlier:
             self._on_due()
 
+    def _replace(self, world: bytes) -> bool:
+        """Return whether a save is waiting now, and none was before."""
+        is_needed = world != self.world or not (self.is_pending or self._has_lease())
+        self.world = world
+        self.has_saved = True
+        if not is_needed or self._waiting is not None:
+            return False
+        self._waiting = _Batch()
+        return True
+
+    def _latest_batch(self) -> _Batch | None:
+        return self._waiting or self._in_flight.get(self._number)
+
     def _new_reply(self) -> Reply[None]:
-        batch = self._waiting or self._in_flight.get(self._number)
+        batch = self._latest_batch()
         reply = _SaveReply(self, batch or _Batch())
         if batch is None:
             reply.set_result(None)
@@ -184,6 +210,7 @@ class _Batch:
         self.numbers = itertools.count()
         self.replies: WeakValueDictionary[int, Reply[None]] = WeakValueDictionary()
         self.with_callbacks: list[Reply[None]] = []
+        self.on_commit: list[Callable[[], None]] = []
         self.is_awaited = False
 
 

@@ -243,6 +243,10 @@ class HostInternals:
         """See `stall_watch.awaited_deliveries`."""
         return awaited_deliveries(self._engine)
 
+    def skip_notice(self, index: int) -> None:
+        """See `Core.skip_notice`."""
+        self._engine.with_core(lambda core, _: core.skip_notice(LogIndex(index)))
+
     def restart_commit_timeout(self) -> None:
         """See `Core.restart_commit_timeout`."""
         self._engine.with_core(Core.restart_commit_timeout)

@@ -331,6 +331,11 @@ class Core:
         if self._leader_role is not None:
             self._leader_role.replication.request_skip(member, now)
 
+    def skip_notice(self, index: LogIndex) -> None:
+        """Send no `CommitNotice` for one entry, because no follower is waiting to apply it."""
+        if self._leader_role is not None:
+            self._leader_role.replication.unannounced_index = index
+
     def restart_commit_timeout(self, now: float) -> None:
         """Keep a leader from stepping down for lack of commits, because its entries are arriving, if slowly."""
         if self._leader_role is not None:

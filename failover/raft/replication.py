@@ -25,6 +25,8 @@ class Replication:
 
         Only followers that have not been sent the new commit index by that time get a notice.
         """
+        self.unannounced_index = LogIndex(0)
+        """An entry whose commit gets no notice of its own. The next append or heartbeat reports it."""
         self.commit_min = LogIndex(0)
         """Nothing is committed until the entry at this index can be (rule 2 in `survivor.py`)."""
         self.is_commit_held = False
@@ -244,7 +246,8 @@ class Replication:
             notice = CommitNotice(state.term, state.commit_index)
             for member, progress in self.progress.items():
                 index = min(state.commit_index, progress.match_index)
-                if index > progress.commit_sent:
+                can_wait = index == self.unannounced_index == progress.commit_sent + 1
+                if index > progress.commit_sent and not can_wait:
                     progress.commit_sent = index
                     state.send_now(
                         member, notice if index == state.commit_index else CommitNotice(state.term, index)

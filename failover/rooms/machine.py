@@ -19,6 +19,7 @@ from failover.rooms.protocol.changes import (
     CHUNK_SIZE,
     NOT_APPLIED,
     Part,
+    RoomConverter,
     decode_room_untrusted,
     encode_room,
     parse_change_untrusted,
@@ -56,6 +57,7 @@ class RoomMachine:
         self.application_id = self._game.id
         self.oldest_version = self._game.version
         self.cluster_version_limit = schema.protocol_version
+        self._converter = RoomConverter()
         self.legacy = LegacyReferee(schema, on_bug)
 
         # The replicated state, which snapshots contain.
@@ -124,7 +126,7 @@ class RoomMachine:
             reply = self._apply_legacy(command, context)
         if not self._was_move:
             self._was_move = is_play(before, self.room, is_requested=context.sender is not None)
-        self.room = replace(self.room, time=context.time)
+        self.room = self.room.with_fields(time=context.time)
         self._generation = context.epoch.generation
         self._last_revisions[self._generation] = self.room.revision
         return reply
@@ -146,7 +148,7 @@ class RoomMachine:
         else:  # the change builds on one that the cluster has skipped
             return NOT_APPLIED
         encoded = patch_untrusted(base, change.delta, ROOM_SIZE_MAX)
-        self.room = decode_room_untrusted(encoded)
+        self.room = decode_room_untrusted(encoded, self._converter)
         self._encoded = encoded
         self._events.on_change(before, self.room, self._index)
         if before.guests and not self.room.guest_code:  # a kick clears the code

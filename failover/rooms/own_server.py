@@ -17,7 +17,7 @@ from typing import Any, NoReturn, TypeVar
 
 import trio
 
-from failover import Host, Member, UsageError, WrongVersion
+from failover import Host, Member, Settings, UsageError, WrongVersion
 from failover.encoding.displayed_text import displayed_title
 from failover.node.recovery.pauses.outage_watch import check_delay
 from failover.rooms.game import Game, GameContext, Player
@@ -37,6 +37,7 @@ from failover.rooms.saved import SavedRoom
 from failover.rooms.session.options import Extension, RoomOptions
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
 from failover.worlds import Model, SavedWorld, WorkingCopy, WorldCodec
+from failover.worlds.declarations import RoomClock
 
 __all__ = [
     "PROBLEM_SIZE_MAX",
@@ -133,7 +134,7 @@ class ServerLink:
             if roster != reported:
                 reported = roster
                 on_change()
-            await self._member.state.changed.wait()
+            await self._link.notifier.changed.wait()
 
     def iterate_events(self, take: Callable[[], list[T]], unread: deque[T]) -> AsyncIterator[T]:
         """Return an iterator like that of `Room.events`, for the events that a function returns."""
@@ -217,6 +218,7 @@ class OwnServer(Extension, ABC):
     """The calls with which a room runs a game's own server, in addition to those of `Extension`."""
 
     commits_often = True
+    digest_every = Settings().digest_every  # each digest hashes the whole world
 
     @abstractmethod
     def on_linked(self, link: ServerLink) -> None:
@@ -318,5 +320,6 @@ def server_options(
 ) -> RoomOptions:
     """Return the argument for `open_in_thread` or `open_async`. See `Schema` and `create_room`."""
     schema = _HostedSchema(game, codec=codec, explain_misfit=explain_misfit)
+    schema.shows_world = any(isinstance(each, RoomClock) for each in codec.model.entries or ())  # its time
     options = room_options(schema, code, name=name, plays=True, relay=network.get("relay"), network=network)
     return replace(options, extension=server)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import queue
 import socket
 import sys
 import threading
@@ -201,9 +202,9 @@ class _ChildHost(ServerHost):
     """Its constructor returns once the player's process has started this server."""
 
     def __init__(self, keeper: Keeper, port: int, secret: bytes) -> None:
-        self._save_due = threading.Event()
+        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
         callbacks = Worker("callbacks", exit_timeout_s=0).__enter__()
-        super().__init__(keeper, SaveQueue(None, self._save_due.set, callbacks=callbacks))
+        super().__init__(keeper, SaveQueue(None, partial(self._wakeups.put, None), callbacks=callbacks))
         self._flush_lock = threading.Lock()
         """Keeps the saves in order, without making `save` wait for a large one to be sent."""
         self._socket = socket.create_connection((LOOPBACK, port))
@@ -276,10 +277,10 @@ class _ChildHost(ServerHost):
 
     def _send_saves(self) -> NoReturn:
         while True:
-            self._save_due.clear()
             delay_s = self._saves.due_at - time.monotonic()
             if delay_s > 0:
-                self._save_due.wait(None if delay_s == math.inf else delay_s)
+                with suppress(queue.Empty):
+                    self._wakeups.get(timeout=None if delay_s == math.inf else delay_s)
             else:
                 self._flush()
 
@@ -295,7 +296,8 @@ class _ChildHost(ServerHost):
                 buffer += data
                 for message in messages.take_messages(buffer):
                     self._on_message(message)
-                    self._send(messages.Done())
+                    if messages.is_answered(message):
+                        self._send(messages.Done())
         os._exit(1)  # the player's process has ended
 
     def _on_message(self, message: messages.Message) -> None:

@@ -2,7 +2,7 @@
 
 They travel over a loopback TCP connection, which leaves the standard streams to the script. The child first sends
 the secret from `VARIABLE`. Each message is then a length and a CBOR array. The child answers each of the player's
-messages with `Done`, in order. The world in a `Save` is sealed.
+messages but `Saved` with `Done`, in order. The world in a `Save` is sealed.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from failover.hosting.save_queue import Save
 VARIABLE = "FAILOVER_SERVER"
 """Holds the port, the secret in hexadecimal and the game's version, separated by spaces."""
 SECRET_SIZE = 16
-RECEIVE_SIZE = 262_144
+RECEIVE_SIZE = 65_536
 
 
 class Check(NamedTuple):
@@ -105,6 +105,11 @@ FromChild = Attached | Listening | Save | Misfit | Failed | Done
 Message = ToChild | FromChild
 
 _TYPES = {each.__name__: each for each in get_args(Message)}
+
+
+def is_answered(message: Message) -> bool:
+    """Return whether the child answers a message. Nothing waits for `Saved`, which follows every save."""
+    return not isinstance(message, Saved)
 
 
 def encode(message: Message) -> bytes:

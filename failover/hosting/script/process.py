@@ -48,15 +48,19 @@ class ScriptProcess:
         self._changed = changed
         self._on_failure = on_failure
         self._scope = trio.CancelScope()
+        self._socket: socket.socket | None = None
         self._unsent = bytearray()
         self._has_unsent = Signal()
         self._answered = Signal()
 
     def send(self, message: messages.ToChild) -> None:
         """Queue a message."""
-        self.sent_count += 1
+        self.sent_count += messages.is_answered(message)
         self._unsent += messages.encode(message)
-        self._has_unsent.notify()
+        if self._socket is not None:
+            self._write_some(self._socket)  # writing at once saves waking a task
+        if self._unsent:
+            self._has_unsent.notify()
 
     async def request(self, message: messages.ToChild) -> None:
         """Send a message, and wait until the process has handled it or is over."""
@@ -104,53 +108,64 @@ class ScriptProcess:
             return status
 
     async def _converse(self, listener: socket.socket) -> None:
-        async with await self._accept(listener) as stream, open_unwrapping_nursery() as nursery:
-            nursery.start_soon(self._write, stream)
+        with await self._accept(listener) as sock:
+            with suppress(OSError):  # macOS refuses this once the peer has closed
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            self._socket = sock
             buffer = bytearray()
-            with suppress(trio.BrokenResourceError):
-                while data := await stream.receive_some(messages.RECEIVE_SIZE):
+            async with open_unwrapping_nursery() as nursery:
+                nursery.start_soon(self._write, sock)
+                while data := await _receive(sock, messages.RECEIVE_SIZE):
                     buffer += data
                     for message in messages.take_messages(buffer):
                         self._on_message(message)
-            nursery.cancel_scope.cancel()
+                nursery.cancel_scope.cancel()
 
-    async def _accept(self, listener: socket.socket) -> trio.SocketStream:
+    async def _accept(self, listener: socket.socket) -> socket.socket:
         """Return the first connection that presents the secret. Any local program can connect."""
-        found: list[trio.SocketStream] = []
+        found: list[socket.socket] = []
 
-        async def check(stream: trio.SocketStream) -> None:
+        async def check(sock: socket.socket) -> None:
             received = b""
             try:
-                with trio.move_on_after(SECRET_TIMEOUT_S), suppress(trio.BrokenResourceError):
+                with trio.move_on_after(SECRET_TIMEOUT_S):
                     while len(received) < len(self._secret):
-                        data = await stream.receive_some(len(self._secret) - len(received))
+                        data = await _receive(sock, len(self._secret) - len(received))
                         if not data:
                             return
                         received += data
                     if not found and hmac.compare_digest(received, self._secret):
-                        found.append(stream)
+                        found.append(sock)
                         nursery.cancel_scope.cancel()
             finally:
-                if stream not in found:
-                    stream.socket.close()
+                if sock not in found:
+                    sock.close()
 
         listener.setblocking(False)
         async with open_unwrapping_nursery() as nursery:
             while True:
                 await trio.lowlevel.wait_readable(listener)
                 with suppress(OSError):  # the caller has given up
-                    stream = trio.SocketStream(trio.socket.from_stdlib_socket(listener.accept()[0]))
-                    nursery.start_soon(check, stream)
+                    sock, _ = listener.accept()
+                    sock.setblocking(False)
+                    nursery.start_soon(check, sock)
         listener.close()
         return found[0]
 
-    async def _write(self, stream: trio.SocketStream) -> NoReturn:
+    async def _write(self, sock: socket.socket) -> NoReturn:
         while True:
             while not self._unsent:
                 await self._has_unsent.wait()
-            data, self._unsent = self._unsent, bytearray()
-            with suppress(trio.BrokenResourceError):  # the reader notices that too
-                await stream.send_all(data)
+            await trio.lowlevel.wait_writable(sock)
+            self._write_some(sock)
+
+    def _write_some(self, sock: socket.socket) -> None:
+        try:
+            del self._unsent[: sock.send(self._unsent)]
+        except BlockingIOError:
+            pass
+        except OSError:  # the reader notices that too
+            self._unsent.clear()
 
     def _on_message(self, message: messages.Message) -> None:
         if self.is_over:
@@ -166,3 +181,13 @@ class ScriptProcess:
                 self.fail(message.problem)
             case _:
                 self.on_message(message)
+
+
+async def _receive(sock: socket.socket, size: int) -> bytes:
+    """Return some bytes, or none once the connection has ended or failed."""
+    with suppress(OSError):
+        while True:
+            await trio.lowlevel.wait_readable(sock)
+            with suppress(BlockingIOError):
+                return sock.recv(size)
+    return b""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from concurrent.futures import Future
 from functools import partial
 
 import trio
@@ -149,14 +148,12 @@ class Server:
 
     def _submit(self) -> None:
         if save := self._unconfirmed:
-            reply = self._period.saves.add(save.world)  # a period that is over refuses it
-            reply.add_done_callback(partial(self._on_reply, save))
+            self._period.saves.forward(save.world, partial(self._on_commit, save))
 
-    def _on_reply(self, save: Save, reply: Future[None]) -> None:
-        if reply.exception() is None:
-            self.process.send(messages.Saved(save.number))
-            if self._unconfirmed is save:
-                self._unconfirmed = None
+    def _on_commit(self, save: Save) -> None:
+        self.process.send(messages.Saved(save.number))
+        if self._unconfirmed is save:
+            self._unconfirmed = None
 
     def _send_packets(self, member: MemberId, packets: list[Packet]) -> None:
         HostInternals(self._period.host).send_stream((member, encode(each)) for each in packets)

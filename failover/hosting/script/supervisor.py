@@ -155,7 +155,7 @@ class Supervisor(OwnServer):
 
     async def run_as_host(self, log: WorldLog) -> None:
         """See `OwnServer`."""
-        await self._role.hold(Period(log, self._role.link.run_soon, callbacks=None), self._run_period)
+        await self._role.hold(log, self._run_period)
 
     async def prepare_handover(self, successor: Player) -> None:
         """See `OwnServer`."""

@@ -20,13 +20,13 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
 from dataclasses import replace
 from typing import NamedTuple, Protocol
 
 import trio
 
 from failover import Host, Request
+from failover.node.member_internals import HostInternals
 from failover.rooms.game import RoomRandom
 from failover.rooms.host import appending
 from failover.rooms.host.branches import adopt_streamed, new_branch
@@ -40,7 +40,7 @@ from failover.rooms.host.stalls import STALL_S, off_the_clock
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import Answer, Outcome
-from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol.changes import RoomConverter, encode_change, encode_room
 from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
@@ -128,6 +128,7 @@ class Proposer:
         self._encoded = host.state.encoded
         """The encoded room as of the last proposal, against which the next delta is computed."""
         self._encoded_revision = self._room.revision
+        self._converter = RoomConverter()
         self._streamed = streamed
         self._stream = stream
         self._on_command = on_command
@@ -179,16 +180,20 @@ class Proposer:
         """
         while True:
             await trio.lowlevel.checkpoint_if_cancelled()
-            with await self._acquire_quickly():
+            await self._acquire_quickly()
+            try:
                 await self._catch_up()
                 proposal = await self._propose_edit(edit, record)
+            finally:
+                self._lock.release()
             await self.wait_for(proposal.log_index)
             if proposal.log_index not in self._host.state.rejected:
                 return
 
     async def advance(self, *, is_congested: bool) -> Proposal | None:
         """Run the timers and the tick that are due. Propose the change, unless there is none or it can wait."""
-        with await self._acquire_quickly():
+        await self._acquire_quickly()
+        try:
             await self._catch_up()
             room, answer = self._run(commands.Tick(), None, self._ticker)
             with off_the_clock(self._host):
@@ -202,6 +207,8 @@ class Proposer:
                 self._reschedule()
                 return None
             return await self._propose_result(room, answer, b"", None)
+        finally:
+            self._lock.release()
 
     def must_wait(self, *, is_congested: bool) -> bool:
         """Return whether the ticks and timers must wait for a commit."""
@@ -217,8 +224,8 @@ class Proposer:
 
     async def wait_for(self, index: int) -> None:
         """Wait until the log entry at `index` has been applied."""
-        while self._host.state.index < index:
-            await self._host.state.changed.wait()
+        while (view := self._host.state).index < index:
+            await view.changed.wait()
 
     async def update(self) -> None:
         """Propose whatever is due that no command asks for: a migration, or a change of the member list.
@@ -240,15 +247,12 @@ class Proposer:
         """Whether every member supports protocol 3."""
         return self._host.version >= PROTOCOL_VERSION
 
-    async def _acquire_quickly(self) -> ExitStack:
+    async def _acquire_quickly(self) -> None:
         """`async with` would yield to trio, which polls for I/O, and so can lose the GIL to a busy renderer."""
         try:
             self._lock.acquire_nowait()
         except trio.WouldBlock:
             await self._lock.acquire()
-        held = ExitStack()
-        held.callback(self._lock.release)
-        return held
 
     def _entry(self, sender: bytes | None, *, plays: bool) -> Command:
         for member in self._host.members:
@@ -332,7 +336,7 @@ class Proposer:
         self._encoded_revision = room.revision
 
     def _encode(self, room: RoomState, agreed: int) -> bytes:
-        return encode_room(room, agreed, self.schema.protocol_version)
+        return encode_room(room, agreed, self.schema.protocol_version, self._converter)
 
     async def _propose(
         self, command: Command, request: Request | None = None, sender: bytes | None = None
@@ -396,6 +400,8 @@ class Proposer:
         proposal = await self._propose_change(room, answer, record if has_changed else b"", None)
         if room.match != before.match:  # an existing deadline is renewed when it is due
             self._reschedule()
+        elif record and not self.schema.shows_world:
+            HostInternals(self._host).skip_notice(proposal.log_index)
         return proposal
 
     async def _propose_change(

@@ -101,6 +101,8 @@ class Publisher:
             self.latest = Published(room, now, run, previous.serial + has_changed)
         self._committed = committed
         self._streamed = streamed
+        if previous is not None and not self._schema.shows_world and room.differs_only_in_world(previous.room):
+            return  # a save that no player reads wakes nothing
         self.changed.notify()
         if is_commit:
             self._notifier.changed.notify()

@@ -17,9 +17,9 @@ from typing import Any, NamedTuple
 from failover import MalformedBytes
 from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
-from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState
+from failover.rooms.protocol.state import DEFAULTS, ROOM, WORLD_FIELDS, RoomState
 from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
-from failover.worlds.annotated.conversion import decode_untrusted, encode
+from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
 """The reply to a change that did not apply to the current revision. The sender must send its command again."""
@@ -50,7 +50,36 @@ class Part(NamedTuple):
     data: bytes
 
 
-def encode_room(room: RoomState, agreed: int = PROTOCOL_VERSION, needed: int = PROTOCOL_VERSION) -> bytes:
+class RoomConverter:
+    """Converts successive rooms as `ROOM` does, but reuses the previous result if only the world has changed."""
+
+    def __init__(self) -> None:
+        self._dumped: tuple[RoomState, Any] = RoomState(), DEFAULTS
+        self._loaded = b"", RoomState()
+
+    def dump(self, room: RoomState) -> Any:
+        """See `Converter.dump`."""
+        if not room.differs_only_in_world(self._dumped[0]):
+            self._dumped = room, ROOM.dump(room)
+        return self._dumped[1] | {name: getattr(room, name) for name in WORLD_FIELDS}
+
+    def load(self, fields: dict[str, Any]) -> Any:
+        """See `Converter.load`. It compares encodings, because `==` would take True for 1."""
+        world = {name: fields.get(name) for name in WORLD_FIELDS}
+        if {name: type(value) for name, value in world.items()} != WORLD_FIELDS:
+            return ROOM.load(fields)
+        others = encode(fields | dict.fromkeys(WORLD_FIELDS))
+        if others != self._loaded[0]:
+            self._loaded = others, ROOM.load(fields)
+        return self._loaded[1].with_fields(**world)
+
+
+def encode_room(
+    room: RoomState,
+    agreed: int = PROTOCOL_VERSION,
+    needed: int = PROTOCOL_VERSION,
+    converter: RoomConverter | Converter = ROOM,
+) -> bytes:
     """Encode everything about a room except its time, which every log entry carries anyway.
 
     Under protocol 4, a room is the array `[4, fields]`, whose map holds the fields that differ from their
@@ -60,7 +89,7 @@ def encode_room(room: RoomState, agreed: int = PROTOCOL_VERSION, needed: int = P
         agreed: The cluster's version, which every member can decode.
         needed: The `Schema.protocol_version` of the rules that have written the room.
     """
-    dumped: Any = ROOM.dump(room)
+    dumped: Any = converter.dump(room)
     fields = dumped | {"time": 0.0}
     if needed > max(agreed, PROTOCOL_VERSION):
         # Some member has an older library, and may never return, so play cannot wait for it. It can replicate this
@@ -71,7 +100,7 @@ def encode_room(room: RoomState, agreed: int = PROTOCOL_VERSION, needed: int = P
     return encode([4, {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}])
 
 
-def decode_room_untrusted(encoded: bytes) -> RoomState:
+def decode_room_untrusted(encoded: bytes, converter: RoomConverter | Converter = ROOM) -> RoomState:
     """Reverse `encode_room`, ignoring the optional fields of later releases. Raises MalformedBytes or Mismatch."""
     match decode_untrusted(encoded):
         case dict(packed):
@@ -82,7 +111,7 @@ def decode_room_untrusted(encoded: bytes) -> RoomState:
             raise MalformedBytes("a room is malformed")
     if fields.get("version") in range(FIELDS_VERSION, NEWEST_VERSION + 1):
         fields["version"] = fields.get("game_version")
-    room: RoomState = ROOM.load({name: value for name, value in fields.items() if name in DEFAULTS})
+    room: RoomState = converter.load({name: value for name, value in fields.items() if name in DEFAULTS})
     return room
 
 

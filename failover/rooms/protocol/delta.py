@@ -28,6 +28,8 @@ HUGE = 16_384
 """A match of this size, such as a map, is searched again only for a long literal."""
 REFINED_SIZES = range(1000, 100_000)
 """A delta with this many literal bytes gets a second pass. A smaller one fits in a datagram anyway."""
+XOR_SIZE = 256
+"""The end of a match is found within a block of this size by XOR, which is faster than bisecting it."""
 _PAIRS = (list, tuple)
 _UNCHANGED = re.compile(bytes(12) + b"\0*")
 """In the XOR of two byte strings, a run that is cheaper to copy than to send."""
@@ -144,15 +146,16 @@ def _find_nearby(old: bytes, anchor: bytes, source: int) -> int:
 
 
 def _match_size(old: bytes, source: int, new: bytes, at: int) -> int:
-    """Return the length of the common prefix of `old[source:]` and `new[at:]`, by exponential search."""
-    view, size, step = memoryview(new)[at:], MATCH_MIN, 64
-
-    def matches() -> bool:
-        return size + step <= len(view) and old.startswith(view[size : size + step], source + size)
-
-    while matches():
-        size, step = size + step, step * 2
-    while step := step // 2:
-        if matches():
+    """Return the length of the common prefix of `old[source:]` and `new[at:]`."""
+    view = memoryview(new)[at : at + len(old) - source]
+    size = 0
+    step = XOR_SIZE
+    while step >= XOR_SIZE:  # an exponential search, which leaves less than one block to compare
+        if size + step <= len(view) and old.startswith(view[size : size + step], source + size):
             size += step
-    return size
+            step *= 2
+        else:
+            step //= 2
+    block = view[size : size + XOR_SIZE]
+    difference = int.from_bytes(block) ^ int.from_bytes(old[source + size : source + size + len(block)])
+    return size + len(block) - (difference.bit_length() + 7) // 8

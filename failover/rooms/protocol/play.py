@@ -36,6 +36,8 @@ def count_accepted(change: Change) -> int:
     """Return how many of a change's moves the rules accepted."""
     if not change.moves:
         return 0
+    if change.moves == SAVE_RECORD:
+        return 1
     try:
         return sum(each.error is None for each in _move_outcomes(change))
     except MalformedBytes:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
+from operator import attrgetter, is_
 from typing import Any, Literal, cast
 
 from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
@@ -192,6 +193,10 @@ class RoomState:
         object.__setattr__(room, "__dict__", vars(self) | changes)
         return room
 
+    def differs_only_in_world(self, other: RoomState) -> bool:
+        """Return whether all fields but `WORLD_FIELDS` are the same objects, as after a save or most ticks."""
+        return all(map(is_, _other_fields(self), _other_fields(other)))
+
     def find(self, player_id: bytes | None) -> Player | None:
         """Return the player, bot or spectator with this id, unless they have left."""
         everyone = (*self.players, *self.spectators)
@@ -369,3 +374,6 @@ class RoomState:
 ROOM = Converter(RoomState, "room")
 DEFAULTS = cast("dict[str, Any]", ROOM.dump(RoomState()))
 """The default of each field, as plain data."""
+WORLD_FIELDS = {"game": bytes, "constants": bytes, "revision": int, "time": float}
+"""The fields that change with the world, and their types. Their values are already plain data."""
+_other_fields = attrgetter(*(name for name in DEFAULTS if name not in WORLD_FIELDS))

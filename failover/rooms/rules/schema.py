@@ -144,6 +144,9 @@ class Schema:
         explain_misfit: Words the error for a saved state that does not fit, given its version and the problem.
     """
 
+    shows_world = True
+    """Whether the players read anything that changes with `WORLD_FIELDS`."""
+
     def __init__(
         self,
         kind: type[Game[Any]],

@@ -33,6 +33,7 @@ class Extension:
     """The calls with which a session runs a higher layer, all in the member's trio loop. These do nothing."""
 
     commits_often = False
+    digest_every = DIGEST_EVERY
 
     def opened(self) -> AbstractAsyncContextManager[None]:
         """Return a block that surrounds the whole session."""
@@ -93,7 +94,7 @@ class RoomOptions:
     def for_member(self) -> dict[str, Any]:
         """Return the keyword arguments for `open_member`."""
         options = {name: value for name, value in self.network.items() if name not in _GATEWAY_OPTIONS}
-        options["settings"] = room_settings(options.get("settings"))
+        options["settings"] = room_settings(options.get("settings"), self.extension.digest_every)
         if self.has_loop:
             options["settings"] = _with_short_log(options["settings"])
         options["surroundings"] = filtering_disk_callbacks(self.surroundings)
@@ -121,7 +122,7 @@ def check_option_names(network: dict[str, Any]) -> None:
             )
 
 
-def room_settings(settings: failover.Settings | None) -> failover.Settings:
+def room_settings(settings: failover.Settings | None, digest_every: int = DIGEST_EVERY) -> failover.Settings:
     """Return an author's settings, with a room's defaults for the options that have the library's defaults.
 
     A room has few commands, so its members compare states often. The host also announces each commit at once,
@@ -130,7 +131,7 @@ def room_settings(settings: failover.Settings | None) -> failover.Settings:
     default = failover.Settings()
     settings = replace(settings or default, unreliable_across_hosts=True)
     if settings.digest_every == default.digest_every:
-        settings = replace(settings, digest_every=DIGEST_EVERY)
+        settings = replace(settings, digest_every=digest_every)
     if settings.serve_hang_s == default.serve_hang_s:
         settings = replace(settings, serve_hang_s=BLOCKED_MAX_S)
     if settings.timing.notice_s == default.timing.notice_s:

@@ -23,6 +23,8 @@ BUSY_BEHIND_S = 0.25
 """A thread that has run for that share of the time is not starved, and may just have a lot to do in each tick."""
 REST_MIN_S = 0.002
 """A shorter wait is no rest, because even a host that is behind sleeps for at least 1 ms between two ticks."""
+SAMPLE_S = 0.002
+"""Reading the processor time is a system call, so a burst of short steps shares one reading."""
 STEP_S = 0.001
 """A pause ends once the thread has rested for this long, in which the storage thread can run too."""
 PAUSE_MAX_S = 0.012
@@ -46,6 +48,8 @@ class CatchUp(trio.abc.Instrument):
         self._due_at = math.inf
         """When the thread's latest rest ended, or will end."""
         self._thread_time = thread_time
+        self._sample = 0.0
+        self._sampled_at = -math.inf
         self._thread_time_at_rest = 0.0
         self._worked_s = 0.0
         """The thread's processor time since that rest."""
@@ -57,11 +61,14 @@ class CatchUp(trio.abc.Instrument):
 
     def before_io_wait(self, timeout: float) -> None:
         """Record the start of a rest."""
-        thread_time = self._thread_time()
+        now = self._clock()
+        if now >= self._sampled_at + SAMPLE_S:
+            self._sampled_at = now
+            self._sample = self._thread_time()
         if timeout >= REST_MIN_S:
-            self._due_at = self._clock() + timeout
-            self._thread_time_at_rest = thread_time
-        self._worked_s = thread_time - self._thread_time_at_rest
+            self._due_at = now + timeout
+            self._thread_time_at_rest = self._sample
+        self._worked_s = self._sample - self._thread_time_at_rest
 
     def after_io_wait(self, timeout: float) -> None:
         """Record that the thread has work to do."""

@@ -56,6 +56,8 @@ class StoredVariables:
 
     def current(self) -> dict[str, Any]:
         """Return the values of the variables that exist."""
+        if not self._places:
+            return {}
         with VARIABLE_LOCK.held():
             return self._read()
 
