@@ -125,7 +125,7 @@ class Survey:
             sentences.append(f"Also list {names}, unless the state will never hold their classes.")
         if imports := self._imports.union(*(each.imports for each in later)):
             statements = ", ".join(f"`{each}`" for each in sorted(imports))
-            sentences.append(f"The entries need {statements}.")
+            sentences.append(f"That needs {statements}.")
         if (len(self._problems) > 1 or later) and self.entries:
             entries = [*self.entries, *(each.text for each in later)]
             if self._needs_edits:

@@ -9,6 +9,7 @@ from failover import UsageError
 from failover.hosting import HostUnavailable
 from failover.rooms import MoveRejected
 from failover.rooms.player import live
+from failover.ui import OverlayModel
 from tests.integration.hosting.support.programs import host_among
 
 
@@ -40,6 +41,19 @@ async def test_every_player_is_warned_until_the_game_can_be_saved(arena, remedy)
         await host_among(ben)
     await trio.sleep(3)
     assert [each.hosting.prompt for each in (ada, ben, latecomer)] == [None] * 3
+
+
+async def test_an_overlay_shows_the_warning_only_in_its_prompt_but_a_listener_gets_the_event(arena):
+    (ada,) = await arena.gather(1)
+    overlay = OverlayModel(ada.hosting)
+    heard = []
+    ada.hosting.add_listener(heard.extend)
+    fail(ada, [Shot()])
+    ada.hosting.hand_over("Eve")
+    await trio.sleep(1)
+    assert [each.move for each in heard if isinstance(each, MoveRejected)] == ["hand_over", "save"]
+    assert overlay.take_notices() == ["There is no player named 'Eve'."]
+    assert "cannot be saved" in overlay.state().prompt.text
 
 
 async def test_each_cause_is_logged_once(arena, caplog):

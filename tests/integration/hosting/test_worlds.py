@@ -188,7 +188,7 @@ async def test_an_ordinary_room_with_the_same_id_has_its_own_saves(arena):
     ids=lambda option: next(iter(option)),
 )
 async def test_a_wrong_argument_is_named(arena, option):
-    with pytest.raises(UsageError, match=next(iter(option))):
+    with pytest.raises(UsageError, match=f"^{next(iter(option))} must"):
         await arena.open("Ada", **option)
 
 

@@ -4,10 +4,12 @@ import random
 from dataclasses import replace
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
 from failover import MalformedBytes
 from failover.rooms.protocol import released
-from failover.rooms.protocol.changes import decode_room_untrusted, encode_change, encode_room
+from failover.rooms.protocol.changes import RoomConverter, decode_room_untrusted, encode_change, encode_room
 from failover.rooms.protocol.state import DEFAULTS, RoomState
 from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
 from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, encode
@@ -66,3 +68,34 @@ def test_a_change_does_not_resend_the_constants(agreed):
     after = replace(before, inputs=(1, 2, 3), revision=300)
     (entry,) = encode_change(0, encode_room(before, agreed), encode_room(after, agreed), b"")
     assert len(entry) < 200
+
+
+EDITS = [
+    {"game": b"one"},
+    {"game": b"two", "revision": 9, "constants": b"table", "time": 2.5},
+    {"result": 1},
+    {"result": True},
+    {"result": 1.0},
+    {"players": ()},
+    {"server_id": b"other"},
+]
+
+
+@given(st.lists(st.sampled_from(EDITS)), st.sampled_from(VERSIONS))
+def test_reusing_the_previous_conversion_changes_no_result(edits, agreed):
+    converter = RoomConverter()
+    room = FULL
+    for edit in edits:
+        room = replace(room, **edit)
+        encoded = encode_room(room, agreed, converter=converter)
+        assert encoded == encode_room(room, agreed)
+        assert repr(decode_room_untrusted(encoded, converter)) == repr(decode_room_untrusted(encoded))
+
+
+@pytest.mark.parametrize("flaw", [{"game": "text"}, {"revision": True}, {"is_listed": 0}, {"match": False}])
+def test_a_malformed_room_is_refused_after_a_similar_valid_one(flaw):
+    converter = RoomConverter()
+    encoded = encode_room(RoomState(version=7))
+    decode_room_untrusted(encoded, converter)
+    with pytest.raises(Mismatch):
+        decode_room_untrusted(encode(decode_untrusted(encoded) | flaw), converter)

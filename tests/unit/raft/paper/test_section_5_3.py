@@ -78,6 +78,21 @@ def test_later_messages_carry_the_commit_index():
     assert leader.last(AppendEntries, B).commit_index == 3
 
 
+def test_an_entry_that_skips_its_notice_is_reported_by_a_heartbeat_and_holds_back_no_other():
+    def commit(count):
+        leader = Bench(A).lead().answer_appends(B, C).keep_lease(0.1, B, C)
+        for _ in range(count):
+            index = leader.propose().index
+        leader.core.skip_notice(index)
+        leader.answer_appends(B, C)
+        leader.sent.clear()
+        leader.at(leader.now + 0.035)
+        return {type(m) for _, m in leader.sent if getattr(m, "commit_index", 0) > index - count}
+
+    assert commit(1) == {Heartbeat}
+    assert commit(2) == {Heartbeat, CommitNotice}
+
+
 def test_a_heartbeat_carries_no_commit_index_beyond_the_match_index():
     """Unlike an append, a heartbeat has no log position, so the follower cannot check consistency."""
     leader = Bench(A).lead((B,))
