@@ -83,11 +83,11 @@ class SaveQueue:
 
     @property
     def due_at(self) -> float:
-        """When to call `take`, on the owner's clock."""
-        with self._lock:
-            if self._waiting is None or self._in_flight:
-                return math.inf
-            return -math.inf if self._waiting.is_awaited or self.stop_reason else self._paced_until
+        """When to call `take`, on the owner's clock. It needs no lock, because `on_due` follows any change."""
+        waiting = self._waiting
+        if waiting is None or self._in_flight:
+            return math.inf
+        return -math.inf if waiting.is_awaited or self.stop_reason else self._paced_until
 
     def add(self, world: bytes) -> Reply[None]:
         """Replace the waiting save. A world that has not changed is not sent again."""
@@ -174,12 +174,12 @@ class SaveQueue:
     def _replace(self, world: bytes) -> bool:
         """Return whether a save is waiting now, and none was before."""
         is_needed = world != self.world or not (self.is_pending or self._has_lease())
-        self.world = world
+        is_first = is_needed and self._waiting is None
+        if is_first:
+            self._waiting = _Batch()
+        self.world = world  # only now, because an interrupted save must not look like a committed one
         self.has_saved = True
-        if not is_needed or self._waiting is not None:
-            return False
-        self._waiting = _Batch()
-        return True
+        return is_first
 
     def _latest_batch(self) -> _Batch | None:
         return self._waiting or self._in_flight.get(self._number)

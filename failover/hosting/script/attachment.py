@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 import os
-import queue
 import socket
 import sys
 import threading
@@ -202,9 +201,9 @@ class _ChildHost(ServerHost):
     """Its constructor returns once the player's process has started this server."""
 
     def __init__(self, keeper: Keeper, port: int, secret: bytes) -> None:
-        self._wakeups: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._save_due = threading.Condition()
         callbacks = Worker("callbacks", exit_timeout_s=0).__enter__()
-        super().__init__(keeper, SaveQueue(None, partial(self._wakeups.put, None), callbacks=callbacks))
+        super().__init__(keeper, SaveQueue(None, self._on_save_due, callbacks=callbacks))
         self._flush_lock = threading.Lock()
         """Keeps the saves in order, without making `save` wait for a large one to be sent."""
         self._socket = socket.create_connection((LOOPBACK, port))
@@ -275,14 +274,16 @@ class _ChildHost(ServerHost):
         with self._send_lock, suppress(OSError):  # `_receive` ends the process
             self._socket.sendall(data)
 
+    def _on_save_due(self) -> None:
+        with self._save_due:
+            self._save_due.notify()
+
     def _send_saves(self) -> NoReturn:
         while True:
-            delay_s = self._saves.due_at - time.monotonic()
-            if delay_s > 0:
-                with suppress(queue.Empty):
-                    self._wakeups.get(timeout=None if delay_s == math.inf else delay_s)
-            else:
-                self._flush()
+            with self._save_due:
+                while (delay_s := self._saves.due_at - time.monotonic()) > 0:
+                    self._save_due.wait(None if delay_s == math.inf else delay_s)
+            self._flush()
 
     def _flush(self) -> None:
         with self._flush_lock:
