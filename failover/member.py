@@ -6,7 +6,6 @@ async with failover.open_member(Board(), storage="game.db", ticket=ticket, serve
 
 from __future__ import annotations
 
-import logging
 import math
 import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
@@ -60,8 +59,6 @@ from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group
     from failover.node.status import Status
-
-log = logging.getLogger("failover")
 
 
 @ki_protected

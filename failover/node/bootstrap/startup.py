@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress
@@ -61,7 +60,6 @@ if TYPE_CHECKING:
     from failover.node.bootstrap.group import Group
     from failover.node.bootstrap.group_contact import BootstrapChannel
 
-log = logging.getLogger("failover")
 
 NOTE_PORT = "port"
 """The key of the metadata record that stores the UDP port that this member last used, in ASCII digits."""

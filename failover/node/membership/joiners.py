@@ -56,7 +56,7 @@ class Joiners:
             self._send(
                 joiner, JoinRefused("the join request's invite does not match the ticket that was used to connect")
             )
-        elif (reason := self._application_mismatch(joiner, request)) is not None:
+        elif (reason := self._application_mismatch(request)) is not None:
             self._send(joiner, JoinRefused(reason))
         else:
             self._forward(joiner, request)
@@ -68,7 +68,7 @@ class Joiners:
             self._pending[joiner] = request
             self._context.nursery.start_soon(self._forward_to_host, joiner, request)
 
-    def _application_mismatch(self, joiner: MemberId, request: JoinRequest) -> str | None:
+    def _application_mismatch(self, request: JoinRequest) -> str | None:
         """Check the joiner's application id here as well, because a host with an older library cannot."""
         replica = self._context.replica
         if not replica.application_id or replica.cluster_info is None:
