@@ -26,7 +26,7 @@ RELAY, RELAY_REFUSED, SECRETS, UNRELIABLE, CLOSE = 11, 12, 13, 14, 15
 PASS_ON, PASSED_ON = 0, 1
 """The two directions of a RELAY frame: from the sender to the relay, and from the relay to the final receiver."""
 
-_U16, _U32, _U64 = Struct("<H"), Struct("<I"), Struct("<Q")
+_U16, _U64 = Struct("<H"), Struct("<Q")
 _OPEN = Struct("<BIBQB")
 _CHUNK = Struct("<BIIH")
 _ACK = Struct("<BIIH")

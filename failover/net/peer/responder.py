@@ -226,7 +226,7 @@ class HandshakeResponder:
             or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
         ):
             return "relayed for who is no member"
-        found = self._admit(MemberId(responder.initiator_static), payload, source, now)
+        found = self._admit(MemberId(responder.initiator_static), payload, now)
         if isinstance(found, str):
             return found
         peer, psk = found
@@ -256,7 +256,7 @@ class HandshakeResponder:
         return refusal
 
     def _admit(
-        self, static: MemberId, payload: handshake.InitiationPayload, source: AnyAddress, now: float
+        self, static: MemberId, payload: handshake.InitiationPayload, now: float
     ) -> tuple[Peer, bytes] | str:
         """Check that the handshake's initiator is a member or has presented the ID of an open invite.
 

@@ -117,9 +117,9 @@ class Receiver:
         if frame.is_snapshot:
             self._begin_snapshot(frame, now)
         else:
-            self._begin(IncomingBatch(frame, now), now)
+            self._begin(IncomingBatch(frame, now))
 
-    def _begin(self, arriving: IncomingBatch | IncomingSnapshot, now: float) -> None:
+    def _begin(self, arriving: IncomingBatch | IncomingSnapshot) -> None:
         self._active[arriving.transfer] = arriving
         self._timeout_at = min(self._timeout_at, self._expires_at(arriving))
 
@@ -136,7 +136,7 @@ class Receiver:
             arriving.sink.abort()
             self._refuse(frame.transfer, "transfer: too many snapshots", now)
             return
-        self._begin(arriving, now)
+        self._begin(arriving)
         self._unfinished.arriving[arriving] = lambda: self._drop(arriving)
         self._emit(frames.accept(frame.transfer, *arriving.ack_fields), now)
         if arriving.is_complete:
