@@ -33,7 +33,6 @@ class LiveWorld:
         assert isinstance(codec, GraphCodec) and codec.model.is_live
         self._codec = codec
         self._observer = observer
-        self.clocked = codec.clocked
         self._trial_cache = StaticCache(samples=True)
         self._numbering = Numbering()
         self._unused_variables: dict[str, Any] = {}
