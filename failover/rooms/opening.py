@@ -17,7 +17,7 @@ from failover.logs import player_logger
 from failover.rooms import tryout
 from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Live, Lobby, Player
-from failover.rooms.reply import CALLBACK_WORKER, is_in_trio
+from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.room import Room, View
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
@@ -254,7 +254,7 @@ def _start_thread(options: RoomOptions) -> LoopThread[Room[Any]]:
 @asynccontextmanager
 async def open_async(options: RoomOptions) -> AsyncIterator[Room[Any]]:
     """Open a room in the caller's trio loop, or under asyncio, in a background thread."""
-    if is_in_trio():
+    if trio.lowlevel.in_trio_task():
         async with _open_session(options) as session:
             yield Room(options.schema, session.link, session.request_close)
         return

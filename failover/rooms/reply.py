@@ -40,7 +40,7 @@ class Reply(Future[_T]):
     def result(self, timeout: float | None = None) -> _T:
         """Block until the call has finished, and return its result."""
         self.exception(timeout)
-        if self._worker is not None and timeout != 0 and not is_in_trio():
+        if self._worker is not None and timeout != 0 and not trio.lowlevel.in_trio_task():
             self._worker.wait_unless_stalled(CALLBACK_GRACE_S)
         self._on_result()
         return super().result()
@@ -70,7 +70,7 @@ class Reply(Future[_T]):
         return self.result()
 
     async def _wait(self) -> None:
-        if not is_in_trio():
+        if not trio.lowlevel.in_trio_task():
             import asyncio  # noqa: PLC0415  # most programs do not need this slow import
 
             loop = asyncio.get_running_loop()
@@ -82,11 +82,6 @@ class Reply(Future[_T]):
         run_soon = trio_caller()
         self.add_done_callback(lambda _: run_soon(done.set))
         await done.wait()
-
-
-def is_in_trio() -> bool:
-    """Return whether the caller is running in a trio task."""
-    return trio.lowlevel.in_trio_task()
 
 
 def trio_caller() -> Callable[[Callable[[], None]], None]:
