@@ -576,11 +576,6 @@ class Peers:
         peer = self._members.get(member) or self._contacts.get(member)
         return peer is not None and peer.is_connected
 
-    def round_trip_s(self, member: MemberId) -> float | None:
-        """Return the smoothed round-trip time to a member, or None until it has been measured."""
-        peer = self._members.get(member)
-        return peer.round_trip.smoothed_s if peer else None
-
     def latency_s(self, member: MemberId) -> float | None:
         """Return the shortest of the last few round-trip times to a member, or None if there is no sample.
 

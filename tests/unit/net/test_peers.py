@@ -69,8 +69,8 @@ def test_one_handshake_takes_two_datagrams_and_a_ping():
 def test_the_round_trip_is_measured():
     network = Network(delay_s=0.03)
     alice, bob = pair(network)
-    assert alice.peers.round_trip_s(bob.member) == pytest.approx(0.06)
-    assert bob.peers.round_trip_s(alice.member) == pytest.approx(0.06)
+    assert alice.link().round_trip_ms == pytest.approx(60)
+    assert bob.link().round_trip_ms == pytest.approx(60)
 
 
 def test_each_side_learns_its_observed_address_and_the_peers_name():

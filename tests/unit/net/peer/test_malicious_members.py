@@ -282,7 +282,7 @@ def test_a_very_late_pong_does_not_affect_the_round_trip_estimate():
     network = Network()
     alice, bob = pair(network)
     talk(network, alice, bob, seconds=1)
-    before = alice.peers.round_trip_s(bob.member)
+    before = alice.link().round_trip_ms
     alice.peers._members[bob.member].ping(network.now)
     held = network._queue.copy()
     network._queue.clear()
@@ -292,7 +292,7 @@ def test_a_very_late_pong_does_not_affect_the_round_trip_estimate():
     network._queue.clear()
     for _, _, data, source, _ in late:
         alice.peers.datagram_received(data, source, network.now + 100)
-    assert abs(alice.peers.round_trip_s(bob.member) - before) < 0.1
+    assert abs(alice.link().round_trip_ms - before) < 100
 
 
 def test_a_long_outage_does_not_inflate_the_reply_timeout():
