@@ -36,7 +36,7 @@ class Period:
         self.has_ended_for_fitness = False
         self._changed = Signal()
         self.saves = SaveQueue(
-            log.world,
+            link.world,
             partial(link.run_soon, self._changed.notify),
             has_lease=log.host.is_running,
             callbacks=link.callbacks,

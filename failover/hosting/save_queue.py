@@ -94,10 +94,12 @@ class SaveQueue:
         with self._lock:
             if self.stop_reason:
                 return refused_save()
-            is_first = self._replace(world)
+            self._replace(world)
             reply = self._new_reply()
-        if is_first:
+            waiting = self._waiting
+        if waiting is not None and not waiting.is_scheduled:
             self._on_due()
+            waiting.is_scheduled = True  # only now, so that the next save makes up for an interrupted one
         return reply
 
     def forward(self, world: bytes, on_commit: Callable[[], None]) -> None:
@@ -171,15 +173,11 @@ class SaveQueue:
         if is_earlier:
             self._on_due()
 
-    def _replace(self, world: bytes) -> bool:
-        """Return whether a save is waiting now, and none was before."""
-        is_needed = world != self.world or not (self.is_pending or self._has_lease())
-        is_first = is_needed and self._waiting is None
-        if is_first:
-            self._waiting = _Batch()
+    def _replace(self, world: bytes) -> None:
+        if world != self.world or not (self.is_pending or self._has_lease()):
+            self._waiting = self._waiting or _Batch()
         self.world = world  # only now, because an interrupted save must not look like a committed one
         self.has_saved = True
-        return is_first
 
     def _latest_batch(self) -> _Batch | None:
         return self._waiting or self._in_flight.get(self._number)
@@ -211,6 +209,7 @@ class _Batch:
         self.replies: WeakValueDictionary[int, Reply[None]] = WeakValueDictionary()
         self.with_callbacks: list[Reply[None]] = []
         self.on_commit: list[Callable[[], None]] = []
+        self.is_scheduled = False
         self.is_awaited = False
 
 

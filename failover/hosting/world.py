@@ -129,13 +129,15 @@ class Keeper:
 
     def explain_misfit(self, version: int, problem: object) -> WrongVersion:
         """Return the error for a world that was saved by `version` of the game, and that does not fit."""
-        sentences = [
-            f"The saved world, from version {version} of the game, does not fit version {self._version}:",
-            f"{problem}.",
-        ]
         is_current = version == self._version
         if is_current:  # joining again also opens a saved game
-            sentences.append("If you have not edited the game, install the release that the other players have.")
+            sentences = [
+                f"The saved world does not fit this copy of the game: {problem}.",
+                "If you have not edited the game, install the release that the other players have.",
+            ]
+        else:
+            misfit = f"from version {version} of the game, does not fit version {self._version}"
+            sentences = [f"The saved world, {misfit}: {problem}."]
         if not isinstance(problem, Unreadable):
             sentences.append(self._remedy(is_current=is_current))
         return WrongVersion(" ".join([*sentences, "The saved game is unchanged."]))

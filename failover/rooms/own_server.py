@@ -116,6 +116,12 @@ class ServerLink:
         return self._member.state.room.people
 
     @property
+    def world(self) -> bytes | None:
+        """The latest world that this member has applied, or None if nothing was ever saved."""
+        room = self._member.state.room
+        return room.game if room.match else None
+
+    @property
     def server_id(self) -> bytes:
         """See `RoomState.server_id`."""
         return self._member.state.room.server_id
@@ -169,18 +175,15 @@ class ServerLink:
 
 
 class WorldLog:
-    """The log during one period as host. Each method returns once its entry is committed."""
+    """The log during one period as host. Only the server function may use it, because it can raise NotHost.
+
+    Each method returns once its entry is committed.
+    """
 
     def __init__(self, host: Host[RoomView], proposer: Proposer) -> None:
         self.host: Host[Any] = host
         self._host = host
         self._proposer = proposer
-
-    @property
-    def world(self) -> bytes | None:
-        """The latest committed world, or None if nothing was ever saved."""
-        room = self._host.state.room
-        return room.game if room.match else None
 
     @property
     def applied_index(self) -> int:

@@ -117,11 +117,12 @@ class ServerHost(ABC):
         Raises:
             WrongVersion: This program cannot read the save, which is left unchanged.
         """
-        try:
-            return self._keeper.load(self._saves, self._fit)
-        except WrongVersion as error:
-            self._give_up("cannot load the world", error)
-            raise
+        with self._keeper.lock:
+            try:
+                return self._keeper.load(self._saves, self._fit)
+            except WrongVersion as error:
+                self._give_up("cannot load the world", error)
+                raise
 
     def save(self, world: object) -> Reply[None]:
         """Capture the world, and replicate its changes in the background. This suits every frame.
@@ -137,13 +138,14 @@ class ServerHost(ABC):
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or the script has not called `load`.
                 This also ends the server, and the players see why.
         """
-        try:
-            reply = self._keeper.save(world, self._saves)
-        except Exception as error:  # many servers ignore it, and would play on without saving
-            self._give_up("cannot save the world", error)
-            raise
-        self._on_saved()
-        return reply
+        with self._keeper.lock:  # no other thread may save between a failure and its report
+            try:
+                reply = self._keeper.save(world, self._saves)
+            except Exception as error:  # many servers ignore it, and would play on without saving
+                self._give_up("cannot save the world", error)
+                raise
+            self._on_saved()
+            return reply
 
     @abstractmethod
     def _on_saved(self) -> None: ...
@@ -186,9 +188,8 @@ class _DebuggingHost(ServerHost):
             return self._by_address[address[:2]]
 
     def _on_saved(self) -> None:
-        with self._keeper.lock:
-            if save := self._saves.take(time.monotonic()):
-                self._saves.confirm(save.number)
+        if save := self._saves.take(time.monotonic()):
+            self._saves.confirm(save.number)
 
     def _give_up(self, problem: str, error: BaseException) -> None:
         log.error("%s, which would end the server in a game: %s", problem, error)

@@ -179,7 +179,9 @@ class Supervisor(OwnServer):
     @property
     def _epoch(self) -> Epoch | None:
         period = self._role.period
-        return None if period is None or period.stop_reason else period.epoch
+        if period is None or period.stop_reason or not period.host.is_running():
+            return None
+        return period.epoch
 
     def _observe(self) -> Facts:
         return Facts(
@@ -192,6 +194,7 @@ class Supervisor(OwnServer):
         )
 
     def _advance(self) -> None:
+        """Any task may call this, so it must not raise NotHost, even if the lease ends between two lines."""
         while action := self._life.advance(self._observe()):
             period = self._role.period
             if action is Action.LAUNCH:
@@ -223,7 +226,7 @@ class Supervisor(OwnServer):
             changed=self._changed,
         )
         self._server.resume(period)
-        world = period.log.world
+        world = self._role.link.world
         assert world is not None
         self._process.send(messages.Start(world, self._is_from_peer(world)))
 
@@ -269,7 +272,7 @@ class Supervisor(OwnServer):
         link = self._role.link
         with HostInternals(period.host).receiving_stream(self._on_message):
             self._advance()
-            if period.log.world is None:  # a program without `server` cannot read this, and so does not join
+            if link.world is None:  # a program without `server` cannot read this, and so does not join
                 await period.log.save(NO_WORLD)
             while not life.must_resign(self._epoch):
                 server = self._server

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+import itertools
 import math
+import sys
+from contextlib import suppress
 from functools import partial
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from failover.hosting import save_queue
 from failover.hosting.save_queue import INTERVAL_S, SaveQueue
 
 
@@ -67,3 +72,25 @@ def test_a_save_is_paced_unless_the_program_waits_for_it():
     saves.confirm(first.number)
     assert not reply.done()
     assert wakeups == [-math.inf, math.inf, 5.0 + INTERVAL_S, -math.inf]
+
+
+@pytest.mark.parametrize("line", range(30))
+def test_a_save_that_is_repeated_after_ctrl_c_is_sent(line):
+    wakeups = []
+    saves = SaveQueue(b"old", lambda: wakeups.append(saves.due_at))
+    lines = itertools.count()
+
+    def interrupt(frame, event, _):
+        if event == "line" and frame.f_code.co_filename == save_queue.__file__ and next(lines) == line:
+            raise KeyboardInterrupt
+        return interrupt
+
+    previous = sys.gettrace()
+    with suppress(KeyboardInterrupt):
+        sys.settrace(interrupt)
+        saves.add(b"new")
+    sys.settrace(previous)
+    reply = saves.add(b"new")
+    assert wakeups[-1] < math.inf
+    assert not reply.done()
+    assert saves.take(0.0).world == b"new"

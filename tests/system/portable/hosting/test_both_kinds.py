@@ -128,6 +128,33 @@ def test_a_bad_save_is_explained_gets_its_kinds_reaction_and_changes_nothing(aut
     assert author.run("return load().gold") == "7"
 
 
+def test_after_a_failed_save_only_a_server_in_the_players_process_can_save_again(author):
+    author.write("""
+        import logging, threading
+        miner = Miner()
+        if load():
+            return "restarted"
+        save(miner).result()
+        miner.gold = 1
+        other = threading.Thread(target=lambda: save(miner).result())
+
+        class SlowHandler(logging.Handler):
+            def emit(self, record):
+                other.start()
+                other.join(0.5)
+
+        logging.getLogger("failover").addHandler(SlowHandler(logging.ERROR))
+        try:
+            save(None)
+        except Exception:
+            other.join()
+    """)
+    ada = author.start()
+    ada.expect("server has stopped" if author.is_script else "result:")
+    ada.finish()
+    assert author.run("return load().gold") == ("0" if author.is_script else "1")
+
+
 def test_slow_saves_cause_one_warning_that_names_the_slow_part(author):
     model = f"""{MINER}
 import time
