@@ -4,7 +4,7 @@ Every player keeps a *standby*: a process that has run the script up to `attach`
 the server, as `phases` explains. A client's tunnel leads to the server that the log names, so a connection never
 outlasts its server.
 
-A save's reply therefore never fails: it succeeds, or the process ends. Each module imports only those above it:
+A save's reply never fails: it succeeds, or the process ends. Each module imports only those above it:
 
     messages.py       the messages between the player's process and the server's
     crashes.py        in the server's process: notices the exceptions that end the server
