@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import socket
 import struct
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -17,7 +18,8 @@ from tests.system.network.support.wireguard import checksum
 
 ICMP_UNREACHABLE, FRAGMENTATION_NEEDED = 3, 4
 FORGED_MTU = 576
-SIZE = 1200
+SIZE = 1400
+"""Fits the link, but exceeds 1280, below which some kernels do not lower the path MTU."""
 
 
 def forge_too_big(namespace: str, victim: tuple[str, int], target: tuple[str, int]) -> None:
@@ -56,9 +58,9 @@ def test_a_forged_icmp_too_big_message_does_not_cause_fragmentation(lan, bind):
     with (
         udp_socket(peer, lan.addresses[1], timeout_s=DEADLINE_S) as receiver,
         udp_socket(victim, lan.addresses[0]) as ordinary,
+        closing(call_inside(victim, lambda: UdpTransport(bind))) as ours,
     ):
         target = receiver.getsockname()
-        ours = call_inside(victim, lambda: UdpTransport(bind))
         for source in (ordinary.getsockname(), (lan.addresses[0], ours.address.port)):
             ordinary.sendto(b"known", target)  # make sure that the route is in use
             receiver.recv(2048)
@@ -70,4 +72,3 @@ def test_a_forged_icmp_too_big_message_does_not_cause_fragmentation(lan, bind):
         ours.send(bytes(SIZE), type(ours.address)(*target))
         assert len(receiver.recv(2048)) == SIZE
         assert fragments_made(victim) == made
-        ours.close()
