@@ -9,7 +9,7 @@ from __future__ import annotations
 import errno
 from contextlib import suppress
 
-from failover import HostChanged, NotHost
+from failover import HostChanged, MemberId, NotHost
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.period import Period
 from failover.node.member_internals import MemberInternals
@@ -27,6 +27,9 @@ LATE_POLL_S = 0.75
 """After this long without a poll, other programs go first in an election, unless such gaps are usual."""
 _HEALTHY = (Ability.READY,)
 _WILLING = (Ability.READY, Ability.RELUCTANT)
+_LAST_RESORT = (Ability.DOUBTFUL,)
+UNABLE = (Ability.DOUBTFUL, Ability.FAILED)
+"""The abilities that report a failure."""
 
 
 class Availability:
@@ -41,12 +44,20 @@ class Availability:
         self._resigned: Period | None = None
         self._resignation = ""
         self._since_resignation_s = AVOID_S
-        self._final_problem = ""
+        self.script_status: Status | None = None
+        """Replaces the status while a server script is known not to work here, or has ended the game.
+
+        With FAILED, the program keeps the role only while no other one may serve.
+        """
 
     @property
     def is_last_choice(self) -> bool:
         """Whether any other program would be a better host."""
-        return self._is_stalled or self._since_resignation_s < AVOID_S or bool(self._final_problem)
+        return self._is_stalled or self._since_resignation_s < AVOID_S or self._script_ability in UNABLE
+
+    @property
+    def _script_ability(self) -> Ability:
+        return Ability.READY if self.script_status is None else self.script_status.ability
 
     @property
     def _is_stalled(self) -> bool:
@@ -58,10 +69,6 @@ class Availability:
         self._resignation = reason
         self._since_resignation_s = 0.0
         link.publish_status(self._status())
-
-    def give_up(self, reason: str) -> None:
-        """Record that the program will never serve. It then keeps the role only while no other one may serve."""
-        self._final_problem = reason
 
     def step(self, link: ServerLink, *, is_active: bool) -> None:
         """Record whether the program has polled since the last step, and publish the resulting status."""
@@ -97,12 +104,16 @@ class Availability:
         # A learner must be promoted first, which happens only under a leader that stays for a while.
         if self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
             return
-        if not await _hand_over(link, _others_with(link, _WILLING)) and not self._final_problem:
+        if await _hand_over(link, _others_with(link, _WILLING)):
+            return
+        if self._script_ability is Ability.FAILED:
+            await _hand_over(link, _others_with(link, _LAST_RESORT))
+        else:
             MemberInternals(link.member).resign()  # another attempt needs a new epoch
 
     def _status(self) -> Status:
-        if self._final_problem:
-            return Status(Ability.FAILED, self._final_problem)
+        if self.script_status is not None:
+            return self.script_status
         if self._is_stalled:
             return Status(Ability.UNRESPONSIVE)
         if self._resigned is not None and self._resigned.host.is_running():
@@ -123,10 +134,21 @@ def host_problem(host: HostChanged, link: ServerLink) -> HostUnavailable | None:
     """Return why the host's program is not serving, if it has published a reason."""
     status = link.status_of(host.host)
     is_own_delay = host.host == link.member.id and status.ability is Ability.UNRESPONSIVE
-    if status.ability in _WILLING or is_own_delay:
+    if status.ability in (*_WILLING, *_LAST_RESORT, Ability.ENDED) or is_own_delay:
         return None
     reason = f"{host.name}'s computer cannot run the server: {status.problem}. Waiting for a computer that can."
     return HostUnavailable(host.name, reason)
+
+
+def unable_computers(link: ServerLink) -> dict[MemberId, str]:
+    """Return a sentence for each connected computer, including this one, that has reported a failure."""
+    connected = {each.id: each.name for each in link.member.members if each.is_connected}
+    statuses = {each: link.status_of(each) for each in connected}
+    return {
+        member: f"{connected[member]}'s computer cannot take over as the host: {status.problem}."
+        for member, status in statuses.items()
+        if status.ability in UNABLE
+    }
 
 
 def _others_with(link: ServerLink, abilities: tuple[Ability, ...]) -> set[bytes]:

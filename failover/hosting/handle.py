@@ -110,7 +110,7 @@ class Hosting:
         deadline = self._role.clock() + timeout
         while True:
             change = self._role.link.next_change() if timeout > 0 else None
-            is_over = timeout == math.inf and self._room.is_closed
+            is_over = timeout == math.inf and self._is_over()
             events = self._take_events()
             left_s = deadline - self._role.clock()
             if events or change is None or left_s <= 0 or is_over:
@@ -120,7 +120,7 @@ class Hosting:
 
     def events(self) -> AsyncIterator[HostingEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
-        return self._role.link.iterate_events(self._take_events, self._unread)
+        return self._role.link.iterate_events(self._take_events, self._is_over, self._unread)
 
     def add_listener(self, listener: Callable[[Sequence[HostingEvent]], object], *, warnings: bool = True) -> None:
         """Also pass the events of `poll` and `events` to a function; see `Room.add_listener`.
@@ -254,7 +254,8 @@ class Hosting:
         """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`.
 
         It can hold a warning that is not urgent: that the host's saves are failing, or with `server`, that the
-        previous server has failed, or that the connection is too slow for the game.
+        previous server has failed, that a computer cannot take over, or that the connection is too slow for the
+        game. Once `has_ended` is true, it has the text of `ServerHost.end`.
         """
         self._is_prompt_used = True
         if self._room.is_closed:
@@ -294,13 +295,25 @@ class Hosting:
 
     @property
     def survives_crash(self) -> bool:
-        """Whether the game would continue if it crashed on any one computer; see `Room.survives_crash`."""
+        """Whether the game would continue if it crashed on any one computer; see `Room.survives_crash`.
+
+        With `server`, a computer does not count once it has reported that it cannot run the script. The same goes
+        for `next_host_name` and `hand_over`.
+        """
         return self._room.survives_crash
 
     @property
     def is_closed(self) -> bool:
         """Whether this program has closed the game, or `poll` has returned `RoomClosed`, as after a kick."""
         return self._is_closed
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the server script has ended the game, and `prompt` has its text. `RoomClosed` follows.
+
+        Until `close`, this computer still passes the end on to players who have missed it.
+        """
+        return False
 
     def kick(self, player: str) -> Reply[None]:
         """Remove a player, given a name or a `player_id`. Only the first connected item of `computers` may."""
@@ -310,8 +323,8 @@ class Hosting:
     def close(self) -> None:
         """Commit the pending saves, hand over the host role, and disconnect. A `with` block does this for you.
 
-        On a slow link, this waits up to a minute for the saves. Once the game has a save, the player keeps a copy,
-        and can return with the same code and name.
+        On a slow link, this waits up to a minute for the saves, and five seconds for players who lag behind the
+        game's end. Once the game has a save, the player keeps a copy, and can return with the same code and name.
         """
         self._is_closed = True
         self._room.close()
@@ -327,6 +340,14 @@ class Hosting:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _is_over(self) -> bool:
+        """Return whether the next poll has the last events, if any."""
+        return self._room.is_closed
+
+    def _poll_room(self) -> list[HostingEvent]:
+        events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
+        return [each for each in events if each != rooms.EventsMissed()]  # there is no `GameEvent`
+
     def _shown_problem(self) -> HostUnavailable | None:
         return self._problem
 
@@ -338,8 +359,7 @@ class Hosting:
 
     def _take_events(self) -> list[HostingEvent]:
         self._role.served = self._period  # the program has handled any earlier `StopHost`
-        room_events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
-        room_events = [each for each in room_events if each != rooms.EventsMissed()]  # there is no `GameEvent`
+        room_events = self._poll_room()
         if room_events and isinstance(room_events[-1], rooms.RoomClosed):
             self._is_closed = True
         if self._is_closed:

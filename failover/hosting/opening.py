@@ -179,7 +179,7 @@ class _Opening:
     def new_handle(self, room: Room[Any]) -> Hosting:
         if self.supervisor is None:
             return Hosting(room, self._role, self._keeper)
-        return ScriptHosting(room, self._role, self._keeper, self.supervisor.address)
+        return ScriptHosting(room, self._role, self._keeper, self.supervisor)
 
     def _rate_fitness(self) -> int | None:
         if self._role.availability.is_last_choice:

@@ -2,27 +2,64 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any, NoReturn
 
-from failover import Epoch, HostChanged, UsageError
+from failover import Epoch, HostChanged, Prompt, UsageError, fingerprint
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.role import HostRole, Notice
+from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.world import Keeper
-from failover.rooms import Room
+from failover.node.member_internals import MemberInternals
+from failover.rooms import Reply, Room, RoomClosed
 
 
 class ScriptHosting(Hosting):
     """Reports no roles. The keeper serves only to give the client's modules the `room_clock`."""
 
-    def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper, address: tuple[str, int]) -> None:
+    def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper, supervisor: Supervisor) -> None:
         super().__init__(room, role, keeper)
-        self._address = address
+        self._supervisor = supervisor
+        self._final_text = ""
+        """The text of the end, once `poll` has returned it. The room is still open then."""
 
     @property
     def address(self) -> tuple[str, int]:
         """See `Hosting`."""
-        return self._address
+        return self._supervisor.address
+
+    @property
+    def has_ended(self) -> bool:
+        """See `Hosting`."""
+        return bool(self._final_text or self._supervisor.ending.text)
+
+    @property
+    def prompt(self) -> Prompt[Reply[None]] | None:
+        """See `Hosting`."""
+        prompt = super().prompt
+        text = self._final_text or self._supervisor.ending.text
+        if not text:
+            return prompt
+        if prompt is not None and self._supervisor.ending.may_rejoin and not self.is_closed:
+            return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
+        return Prompt(text, (), seconds_left=None, is_urgent=True)
+
+    @property
+    def survives_crash(self) -> bool:
+        """See `Hosting`."""
+        return super().survives_crash and (not self._supervisor.unable or len(self._able_names()) > 1)
+
+    @property
+    def next_host_name(self) -> str:
+        """See `Hosting`."""
+        name = super().next_host_name
+        if not name or not self._supervisor.unable:
+            return name
+        names = self._able_names()
+        hosts = {each.player_id for each in self._room.computers if each.is_host}
+        voters = map(fingerprint, MemberInternals(self._role.link.member).next_hosts())
+        return next((names[each] for each in voters if each in names and each not in hosts), "")
 
     def load(self) -> NoReturn:
         """Raise UsageError."""
@@ -35,6 +72,25 @@ class ScriptHosting(Hosting):
     def resign(self, reason: object = "") -> NoReturn:
         """Raise UsageError."""
         raise UsageError("with server=..., call hand_over(), or let the script exit to give up the host role")
+
+    def _able_names(self) -> dict[str, str]:
+        """Return the connected players who have reported no failure, by `player_id`."""
+        unable = set(map(fingerprint, self._supervisor.unable))
+        computers = [each for each in self._room.computers if each.is_connected]
+        return {each.player_id: each.name for each in computers if each.player_id not in unable}
+
+    def _is_over(self) -> bool:
+        return super()._is_over() or bool(self._final_text)
+
+    def _poll_room(self) -> list[HostingEvent]:
+        events = super()._poll_room()
+        ending = self._supervisor.ending
+        if self._final_text:
+            return []
+        if ending.is_final and not self._room.is_closed and (text := ending.text):
+            self._final_text = text
+            return [*events, RoomClosed(text)]
+        return events
 
     def _shown_problem(self) -> HostUnavailable | None:
         return self._role.problem  # a blocking client may not poll

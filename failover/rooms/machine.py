@@ -78,7 +78,7 @@ class RoomMachine:
         self._changed = Signal()
         self._rescheduled = Signal()
         self._schedule: object = None
-        """The phase and the match when `_rescheduled` was last notified."""
+        """The phase, the match and the ending when `_rescheduled` was last notified."""
 
     # --- admission ---
 
@@ -91,6 +91,8 @@ class RoomMachine:
 
     def refuse_joiner(self, name: str, oldest_version: int, version: int) -> str | None:
         """Return why this newcomer cannot join, or None. `oldest_version` is the joiner's `Game.version`."""
+        if self.room.ending:
+            return "This game has ended."
         ours = self.room.version or self._game.version
         if oldest_version != ours:
             return version_refusal(ours, oldest_version)
@@ -182,7 +184,7 @@ class RoomMachine:
     def view(self) -> RoomView:
         """Return the current state. The library calls this after each batch of commands."""
         self._changed.notify()
-        schedule = self.room.phase, self.room.match
+        schedule = self.room.phase, self.room.match, self.room.ending
         if schedule != self._schedule:
             self._schedule = schedule
             self._rescheduled.notify()

@@ -33,7 +33,7 @@ from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.room import EventIterator
 from failover.rooms.rules.model import TYPE_CODECS
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
-from failover.rooms.saved import SavedRoom
+from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
 from failover.worlds import Model, SavedWorld, WorkingCopy, WorldCodec
@@ -49,6 +49,7 @@ __all__ = [
     "game_class",
     "open_async",
     "open_in_thread",
+    "rooms_folder",
     "server_options",
     "world_model",
 ]
@@ -67,6 +68,10 @@ class Ability(enum.Enum):
     RELUCTANT = b"\1"
     """It has resigned recently, but would try again."""
     UNRESPONSIVE = b"the game is not responding"
+    DOUBTFUL = b"\2"
+    """Its standby has failed, but it has not tried as the host. The reason follows; 0.6.0 reads this as FAILED."""
+    ENDED = b"the game has ended"
+    """Its player has the text of the end."""
     FAILED = None
     """It cannot serve now, and publishes the reason instead."""
 
@@ -131,24 +136,44 @@ class ServerLink:
         """See `RoomState.server_failure`."""
         return self._member.state.room.server_failure
 
+    @property
+    def ending(self) -> str:
+        """See `RoomState.ending`. This is cleared only if the player gives up this copy for another."""
+        return self._member.state.room.ending or self._link.connectivity.ending
+
+    @property
+    def is_rejoin_offered(self) -> bool:
+        """Whether the game is split, the other copy is running, and the player has not chosen to keep this one."""
+        status = self._link.connectivity.status
+        return status.can_rejoin and not status.is_kept
+
+    @property
+    def is_resolving_code(self) -> bool:
+        """Whether the game whose code the player has typed may be about to respond."""
+        return self._link.connectivity.is_resolving_code
+
     async def watch_roster(self, on_change: Callable[[], None]) -> NoReturn:
-        """Call a function now, and whenever `people`, `server_id` or `server_failure` has changed."""
+        """Call a function now, and whenever `people`, `server_id`, `server_failure` or `ending` has changed."""
         reported = None
         while True:
             room = self._member.state.room
-            roster = room.players, room.server_id, room.server_failure
+            roster = room.players, room.server_id, room.server_failure, self.ending
             if roster != reported:
                 reported = roster
                 on_change()
             await self._link.notifier.changed.wait()
 
-    def iterate_events(self, take: Callable[[], list[T]], unread: deque[T]) -> AsyncIterator[T]:
+    def iterate_events(
+        self, take: Callable[[], list[T]], is_closed: Callable[[], bool], unread: deque[T]
+    ) -> AsyncIterator[T]:
         """Return an iterator like that of `Room.events`, for the events that a function returns."""
-        return EventIterator(take, self._link, unread)
+        return EventIterator(take, is_closed, self._link, unread)
 
     def publish_status(self, status: Status) -> None:
         """Replace the status that the other players see."""
-        value = status.ability.value or status.problem.encode(errors="replace")[:PROBLEM_SIZE_MAX]
+        value = status.ability.value or b""
+        if status.ability in (Ability.DOUBTFUL, Ability.FAILED):
+            value += status.problem.encode(errors="replace")[:PROBLEM_SIZE_MAX]
         # An empty value also means READY, but is not repeated, so it could not reliably replace a problem.
         if status.ability is not Ability.READY or self._live_value(self.member.id):
             self._link.live.publish(value)
@@ -157,7 +182,9 @@ class ServerLink:
         """Return the latest status that a member has published."""
         value = self._live_value(member) or Ability.READY.value
         ability = next((each for each in Ability if each.value == value), Ability.FAILED)
-        if ability in (Ability.READY, Ability.RELUCTANT):
+        if value.startswith(Ability.DOUBTFUL.value):
+            ability = Ability.DOUBTFUL
+        if ability in (Ability.READY, Ability.RELUCTANT, Ability.ENDED):
             return Status(ability)
         return Status(ability, displayed_title(value[:PROBLEM_SIZE_MAX].decode(errors="ignore")).rstrip("."))
 
@@ -206,6 +233,10 @@ class WorldLog:
     async def set_server(self, server_id: bytes, failure: str) -> None:
         """Replace `ServerLink.server_id` and `server_failure`."""
         await self._proposer.commit_edit(lambda room: replace(room, server_id=server_id, server_failure=failure))
+
+    async def end(self, text: str) -> None:
+        """Set `ServerLink.ending`. This counts as play."""
+        await self._proposer.commit_edit(lambda room: replace(room, ending=text), SAVE_RECORD)
 
     async def record_time(self) -> None:
         """Log the time, from which the next host would continue."""

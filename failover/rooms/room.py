@@ -103,7 +103,7 @@ class Room(Generic[View, Lobby, Live]):
 
     def events(self) -> AsyncIterator[RoomEvent]:
         """Return an iterator for `async for`, which replaces `poll` in trio and asyncio. It ends on closing."""
-        return EventIterator(self._take_events, self._link, self._unread)
+        return EventIterator(self._take_events, lambda: self.is_closed, self._link, self._unread)
 
     def add_listener(self, listener: Callable[[Sequence[RoomEvent]], object]) -> None:
         """Also pass the events of `poll` and `events` to a function, so that an overlay need not take them.
@@ -638,7 +638,10 @@ class Room(Generic[View, Lobby, Live]):
 class EventIterator(Generic[_Event]):
     """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
 
-    def __init__(self, take: Callable[[], list[_Event]], link: Link, unread: deque[_Event]) -> None:
+    def __init__(
+        self, take: Callable[[], list[_Event]], is_closed: Callable[[], bool], link: Link, unread: deque[_Event]
+    ) -> None:
+        self._is_closed = is_closed
         self._take = take
         self._link = link
         self._unread = unread
@@ -649,7 +652,7 @@ class EventIterator(Generic[_Event]):
     async def __anext__(self) -> _Event:
         while not self._unread:
             change = self._link.notifier.next_change()
-            is_closed = self._link.notifier.is_closed
+            is_closed = self._is_closed()
             self._unread.extend(self._take())
             if self._unread:
                 break

@@ -77,6 +77,8 @@ class Summary:
     """
     had_other_constants: bool = False
     """Whether `constants` has ever changed, so that it may not apply to the room's archives."""
+    ending: str = ""
+    """`RoomState.ending`, once it is committed. Without a host, the storage file does not show that."""
 
     @property
     def identifies_room(self) -> bool:
@@ -181,6 +183,7 @@ def read_summary(path: Path) -> Summary | None:
             was_refused=bool(values.get("was_refused")),
             constants=str(values.get("constants", "")),
             had_other_constants=bool(values.get("had_other_constants")),
+            ending=str(values.get("ending", "")),
         )
     return None
 
@@ -284,9 +287,14 @@ def _used_at(path: Path) -> float:
     return max(file.stat().st_mtime for file in _files(path))
 
 
+def rooms_folder() -> Path:
+    """Return the folder that holds every game's saved rooms."""
+    return Path(os.environ.get(FOLDER_VARIABLE) or platformdirs.user_data_path("failover-rooms", appauthor=False))
+
+
 def _folder(game: type[Game[Any]], root: str | Path | None = None) -> Path:
     if root is None:
-        root = os.environ.get(FOLDER_VARIABLE) or platformdirs.user_data_path("failover-rooms", appauthor=False)
+        root = rooms_folder()
     # The hash separates ids that differ only in case or in characters that file names cannot contain.
     readable = re.sub(r"[^a-z0-9]+", "-", game.id.lower())[:48]
     return Path(root) / f"{readable}-{hashlib.sha256(game.id.encode()).hexdigest()[:8]}"

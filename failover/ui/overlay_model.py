@@ -97,6 +97,8 @@ class OverlayState:
     """Whether the game may be showing the result of a match, which the lobby should not cover."""
     is_closed: bool
     """Whether this player is no longer in the game."""
+    has_ended: bool = False
+    """Whether the prompt has the text with which a server script has ended the game."""
 
 
 class OverlayModel:
@@ -166,6 +168,7 @@ class OverlayModel:
             lobby_actions=lobby_actions,
             is_match_over=isinstance(game, Room) and game.phase == "over",
             is_closed=game.is_closed,
+            has_ended=isinstance(game, Hosting) and game.has_ended,
         )
 
     def _shows_lobby(self, room: Room[Any, Any, Any]) -> bool:

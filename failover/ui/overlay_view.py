@@ -247,7 +247,9 @@ class OverlayView(Screen):
     def _prompt(self, prompt: Prompt[Any], style: Style) -> Card:
         theme = style.theme
         card = CardBuilder(style, DIALOG_WIDTH)
-        if self._state.is_closed:
+        if self._state.has_ended:
+            heading = "The game has ended"
+        elif self._state.is_closed:
             heading = "You are no longer in the game"
         elif prompt.find("keep") or prompt.find("rejoin"):
             heading = "Choose how to continue"

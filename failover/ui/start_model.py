@@ -35,6 +35,8 @@ class StartModel:
         """What the screen is waiting for, such as "Connecting", or "" if no game is being opened."""
         self.prompt: Prompt[Reply[None]] | None = None
         """Why a game with a server script has no server yet, with any choices. Show it in place of the fields."""
+        self.has_ended: bool = False
+        """Whether `prompt` reports that the game has ended. It stays open meanwhile, for the other players."""
         self.error: str = ""
         """A sentence on why the last attempt has failed, or ""."""
         self.place: Place = "name"
@@ -64,6 +66,7 @@ class StartModel:
         self._opening = None
         self.progress = ""
         self.prompt = None
+        self.has_ended = False
         if opening is not None and not opening.cancel() and opening.exception() is None:
             opening.result().close()
 
@@ -83,6 +86,7 @@ class StartModel:
         prompt = game.prompt if self._launcher.has_server else None
         if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
             self.prompt = prompt
+            self.has_ended = isinstance(game, Hosting) and game.has_ended
             if isinstance(game, Hosting) and game._room.is_closed:  # `Hosting.is_closed` would need a poll
                 self._fail(self.place, prompt.text)
                 self.saved = self._launcher.list_saved()

@@ -130,7 +130,8 @@ class StartView(Screen):
 
     def _build_prompt(self, prompt: Prompt[Any], style: Style) -> Card:
         card = CardBuilder(style, WIDTH, padding=24)
-        card.append_heading(self._title, style.theme.text, size=26)
+        heading = "The game has ended" if self._model.has_ended else self._title
+        card.append_heading(heading, style.theme.text, size=26)
         card.append_paragraph(prompt.text, style.theme.text)
         self._append_choices(card, prompt)
         card.y += GAP

@@ -92,7 +92,7 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
 def _wait_for_server(model: StartModel) -> OpenGame | None:
     lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
     _keyboard.send_lines_to(lines.put)
-    _write("The game has no server yet. Press Ctrl+C to go back.")
+    _write(f"The game {'has ended' if model.has_ended else 'has no server yet'}. Press Ctrl+C to go back.")
     printed = ""
     while (opened := model.poll()) is None and model.progress:
         text = _describe_prompt(model.prompt)

@@ -24,8 +24,8 @@ import failover
 from failover.cli.pack import licenses, working_folder
 from failover.cli.pack.servers import find_servers
 from failover.hosting.script.command import is_script, packed_name
-from failover.node.hosting import watchdog
-from failover.node.hosting.watchdog_command import PACKED_MARKER, SERVER_ARGUMENT, WATCHDOG_ARGUMENT
+from failover.node.hosting import packed_server, watchdog
+from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 
 ARCHIVE_FORMAT = "zip" if sys.platform == "win32" else "gztar"
@@ -55,18 +55,7 @@ if os.path.exists(os.path.join(sys._MEIPASS, {working_folder.MARKER!r})):
 """
 
 # Runs after PyInstaller's own hooks, on which the server's imports may depend.
-_SERVER_SCRIPT = f"""\
-import runpy
-import sys
-
-if sys.argv[1:2] == [{SERVER_ARGUMENT!r}]:
-    if sys.stdout is not None:
-        sys.stdout.reconfigure(line_buffering=True)
-    server = sys.argv.pop()
-    del sys.argv[1:]
-    runpy.run_module(server, run_name="__main__", alter_sys=True)
-    sys.exit()
-"""
+_SERVER_SCRIPT = "import failover_packed_server\n\nfailover_packed_server.run_if_requested()\n"
 
 # PyInstaller finds only import statements, but any release of a dependency may start to load its modules by name,
 # as attrs 26.2 did. This script therefore runs twice: before the build, to list the modules that really get
@@ -341,6 +330,7 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     (work / "failover_run_server.py").write_text(_SERVER_SCRIPT, encoding="ascii")
     (work / "program.spec").write_text(_SPEC, encoding="ascii")
     shutil.copy(watchdog.__file__, work / "failover_watchdog.py")
+    shutil.copy(packed_server.__file__, work / "failover_packed_server.py")
     _run([sys.executable, "-m", "PyInstaller", "--log-level=WARN", "program.spec"], work, "PyInstaller failed")
 
 

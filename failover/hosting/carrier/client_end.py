@@ -96,6 +96,7 @@ class ClientEnd:
                 nursery.start_soon(self._read_datagrams)
                 await self._accept(nursery)
         finally:
+            _shut_down(self._pair.tcp)
             self._pair.close()
 
     async def _accept(self, nursery: trio.Nursery) -> NoReturn:
@@ -128,10 +129,11 @@ class ClientEnd:
 
     async def _carry(self, sock: socket.socket) -> None:
         try:
-            with sock:
-                sock.setblocking(False)
-                await self._carry_to_server(sock)
+            sock.setblocking(False)
+            await self._carry_to_server(sock)
         finally:
+            _shut_down(sock)
+            sock.close()
             self._connection_count -= 1
 
     async def _carry_to_server(self, sock: socket.socket) -> None:
@@ -193,3 +195,9 @@ class ClientEnd:
         if message not in self._warnings and len(self._warnings) < WARNINGS_MAX:
             self._warnings.add(message)
             log.warning("%s", message)
+
+
+def _shut_down(sock: socket.socket) -> None:
+    """Closing is not enough, because a process that the game has forked holds a copy of the socket."""
+    with suppress(OSError):
+        sock.shutdown(socket.SHUT_RDWR)

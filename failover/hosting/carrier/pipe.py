@@ -38,6 +38,7 @@ class Pipe:
         self.has_read_all = False
         self._send = send
         self._socket: socket.socket | None = None
+        self._reading = trio.CancelScope()
         self._answered = trio.Event()
         self._credit = CREDIT_WINDOW
         self._credited = Signal()
@@ -91,10 +92,24 @@ class Pipe:
         self._socket = sock
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._write_backlog, sock)
-            with suppress(OSError):
+            with suppress(OSError), self._reading:
                 await self._read(sock, allows)
+            if self._reading.cancel_called and not self.has_read_all:
+                self._finish_reading()
             if not self.has_read_all:
                 nursery.cancel_scope.cancel()
+
+    def stop_reading_if_idle(self) -> None:
+        """Act as if the local program had closed its side, unless some of its data has yet to be read."""
+        if self._socket is not None:
+            with suppress(OSError):  # there is none
+                if self._socket.recv(1, socket.MSG_PEEK):
+                    return
+            self._reading.cancel()
+
+    def _finish_reading(self) -> None:
+        self.has_read_all = True
+        self._send(Frame(Kind.FIN, self.connection))
 
     async def _read(self, sock: socket.socket, allows: Callable[[bytes], bool]) -> None:
         while True:
@@ -106,8 +121,7 @@ class Pipe:
             except BlockingIOError:
                 continue
             if not data:
-                self.has_read_all = True
-                self._send(Frame(Kind.FIN, self.connection))
+                self._finish_reading()
                 return
             if not allows(data):
                 return

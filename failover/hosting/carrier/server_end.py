@@ -74,6 +74,8 @@ class ServerEnd:
         """How many connections the server has refused since it last accepted one."""
         self.open_count = 0
         """The number of accepted connections and of UDP sockets."""
+        self.has_had_players = False
+        self._is_accepting = True
         self._server_id = server_id
         self._address = address
         self._ports = ports
@@ -122,6 +124,13 @@ class ServerEnd:
         for tunnel in list(self.tunnels.values()):
             tunnel.flush()
 
+    def end_connections(self) -> None:
+        """Refuse new connections, and end each one that has read all of its data. Call this repeatedly."""
+        self._is_accepting = False
+        for tunnel in self.tunnels.values():
+            for pipe in tunnel.pipes.values():
+                pipe.stop_reading_if_idle()
+
     def close(self) -> None:
         """Close every connection."""
         self._ports.close()
@@ -144,7 +153,8 @@ class ServerEnd:
             flow.scope.cancel()
 
     def _on_open(self, tunnel: Tunnel, connection: int) -> None:
-        if len(tunnel.pipes) < 2 * CONNECTIONS_MAX:  # the client's end can be done with a connection sooner
+        # The client's end can be done with a connection sooner.
+        if self._is_accepting and len(tunnel.pipes) < 2 * CONNECTIONS_MAX:
             self._nursery.start_soon(self._serve_pipe, tunnel, tunnel.add_pipe(connection))
         else:
             tunnel.send(Frame(Kind.RESET, connection))
@@ -186,6 +196,7 @@ class ServerEnd:
 
     @contextmanager
     def _counting(self) -> Iterator[None]:
+        self.has_had_players = True
         self.open_count += 1
         try:
             yield

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import atexit
 import math
 import os
-import socket
 import sys
 import threading
 import time
@@ -15,30 +15,32 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, NoReturn
 
-import psutil
-
 from failover import UsageError, WrongVersion
+from failover.encoding.displayed_text import displayed_title
 from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.loopback import bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
-from failover.hosting.script import messages
+from failover.hosting.script import listeners, messages, reports
 from failover.hosting.script.crashes import CrashWatch
+from failover.hosting.script.descendants import Descendant, is_importing_main, refuse
 from failover.hosting.world import Keeper, Migrate, check_world_arguments
 from failover.logs import player_logger
 from failover.rooms import Reply
 from failover.util.process_timing import hide_from_debuggers
 from failover.util.worker import Worker
 from failover.worlds import NO_WORLD, show_clock
-from failover.worlds.failures import describe
 
 log = player_logger()
 
 DEBUGGING_PORT = 5555
-LISTEN_POLL_S = 0.003
-ASSUMED_LISTENING_S = 0.2
-"""If the system does not list this process's sockets, the script counts as listening after this long."""
+ENDING_SIZE_MAX = 1000
+DEFAULT_ENDING = "The game has ended."
+EXIT_WAIT_S = 2.0
+"""How long an exit waits for the last save. The player's process may not read it once the connection is reset."""
 
-_attach_once = threading.Lock()
+_attach_lock = threading.Lock()
+_attached_from: dict[int, str] = {}
+"""The place of the call of `attach`, by process ID. A forked child inherits this."""
 
 
 @dataclass(frozen=True)
@@ -64,18 +66,43 @@ def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None
         migrate: Receives a world that an earlier `version` has saved, and that version. It returns the new world.
     """
     check_world_arguments(state_types, migrate)
-    if not _attach_once.acquire(blocking=False):
-        raise UsageError("attach() was called twice; call it once, in the server's script, and share its result")
-    setting = os.environ.pop(messages.VARIABLE, "")
-    if not setting:
-        return _DebuggingHost(Keeper("attach", state_types, 1, migrate, time.monotonic))
-    port, secret, version = setting.split()
-    keeper = Keeper("attach", state_types, int(version), migrate, time.monotonic)
-    return _ChildHost(keeper, int(port), bytes.fromhex(secret))
+    place = reports.calling_line()
+    with _attach_lock:
+        if earlier_place := _attached_from.get(os.getpid()):
+            raise UsageError(_explain_second_call(earlier_place, place))
+        if is_importing_main() and messages.VARIABLE in os.environ:  # this worker was started above `attach`
+            os.environ[messages.DESCENDANT_VARIABLE] = os.environ.pop(messages.VARIABLE)
+        own_setting = os.environ.pop(messages.VARIABLE, "")
+        parent_setting = "" if own_setting else os.environ.get(messages.DESCENDANT_VARIABLE, "")
+        if not parent_setting:
+            _attached_from[os.getpid()] = place
+    if own_setting:
+        setting = messages.Setting.parse(own_setting)
+        return _ChildHost(Keeper("attach", state_types, setting.version, migrate, time.monotonic), setting)
+    keeper = Keeper("attach", state_types, 1, migrate, time.monotonic)
+    if parent_setting:
+        return _DebuggingHost(keeper, Descendant(messages.Setting.parse(parent_setting)).check)
+    host = _DebuggingHost(keeper, lambda method: None)
+    log.warning("running without a game, for debugging; connect to %s:%d", *host.address)
+    return host
+
+
+def _explain_second_call(earlier_place: str, place: str) -> str:
+    if place == earlier_place and sys._getframe(2).f_code.co_name == "<module>":
+        return (
+            f"the script was imported a second time, so attach() ran twice ({place}); give a framework the "
+            'object, as in uvicorn.run(app), instead of a string such as "server:app", and move whatever other '
+            "modules import from the script into a module of its own"
+        )
+    return "attach() was called twice; call it once, in the server's script, and share its result"
 
 
 class ServerHost(ABC):
-    """A server script's access to the game. `attach` returns one. Any thread may call its methods."""
+    """A server script's access to the game. `attach` returns one. Any thread may call its methods.
+
+    Only the process that has called `attach` can serve. If one of its child processes calls `save`, `player_at` or
+    `end`, as under a framework's reloader, the server is ended, and the players see why.
+    """
 
     def __init__(self, keeper: Keeper, saves: SaveQueue) -> None:
         self._keeper = keeper
@@ -85,6 +112,7 @@ class ServerHost(ABC):
         self._is_from_peer = False
         """See `SavedWorld.is_from_peer`."""
         self._fitted: bytes | None = None
+        self._ended: Reply[None] | None = None
 
     @property
     def address(self) -> tuple[str, int]:
@@ -138,6 +166,7 @@ class ServerHost(ABC):
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or the script has not called `load`.
                 This also ends the server, and the players see why.
         """
+        self._check_process("save")
         with self._keeper.lock:  # no other thread may save between a failure and its report
             try:
                 reply = self._keeper.save(world, self._saves)
@@ -147,8 +176,34 @@ class ServerHost(ABC):
             self._on_saved()
             return reply
 
+    def end(self, text: str = DEFAULT_ENDING) -> Reply[None]:
+        """End the game for good, after the saves so far. Without this call, a script that exits is started again.
+
+        The reply completes once the end is committed, so that no other server starts. This one can still save and
+        send for a second, or exit. Each player then gets `text` as the prompt, and `Hosting.is_closed` follows.
+        If the host fails first, the next server continues from the last save, and must call `end` again.
+
+        Args:
+            text: One paragraph of up to 1,000 characters, such as "Ada wins." Only the first call's text counts.
+        """
+        if not isinstance(text, str) or len(text) > ENDING_SIZE_MAX:
+            raise UsageError(f"text must be a string of up to {ENDING_SIZE_MAX:,} characters, got {text!r:.80}")
+        self._check_process("end")
+        with self._keeper.lock:
+            if self._ended is None:
+                self._ended = Reply(worker=self._saves.callbacks)
+                self._on_ended(displayed_title(text) or DEFAULT_ENDING, self._ended)
+            return self._ended
+
+    @abstractmethod
+    def _check_process(self, method: str) -> None:
+        """Call this before taking a lock, which a forked child may have inherited while it was held."""
+
     @abstractmethod
     def _on_saved(self) -> None: ...
+
+    @abstractmethod
+    def _on_ended(self, text: str, reply: Reply[None]) -> None: ...
 
     @abstractmethod
     def _give_up(self, problem: str, error: BaseException) -> None: ...
@@ -164,10 +219,11 @@ class ServerHost(ABC):
 
 
 class _DebuggingHost(ServerHost):
-    """Lets the author run the script directly. Each address is a new player."""
+    """Lets the author run the script directly. Each address is a new player. See also `Descendant`."""
 
-    def __init__(self, keeper: Keeper) -> None:
+    def __init__(self, keeper: Keeper, check_process: Callable[[str], None]) -> None:
         super().__init__(keeper, SaveQueue(None, lambda: None))
+        self._check = check_process
         self._by_address: dict[tuple[Any, ...], Player] = {}
         try:
             pair = bind_pair(DEBUGGING_PORT)
@@ -177,15 +233,22 @@ class _DebuggingHost(ServerHost):
             self._port = pair.port
         self._started_at = time.monotonic()
         show_clock(keeper.codec.clocked, self._room_time)
-        log.warning("running without a game, for debugging; connect to %s:%d", *self.address)
 
     def player_at(self, address: tuple[Any, ...]) -> Player:
+        self._check_process("player_at")
         with self._keeper.lock:
             if address[:2] not in self._by_address:
                 number = len(self._by_address) + 1
                 self._by_address[address[:2]] = Player(f"player-{number}", f"Player {number}")
                 self._players = tuple(self._by_address.values())
             return self._by_address[address[:2]]
+
+    def _check_process(self, method: str) -> None:
+        self._check(method)
+
+    def _on_ended(self, text: str, reply: Reply[None]) -> None:
+        log.warning("the game would end here: %s", text)
+        reply.set_result(None)
 
     def _on_saved(self) -> None:
         if save := self._saves.take(time.monotonic()):
@@ -201,36 +264,51 @@ class _DebuggingHost(ServerHost):
 class _ChildHost(ServerHost):
     """Its constructor returns once the player's process has started this server."""
 
-    def __init__(self, keeper: Keeper, port: int, secret: bytes) -> None:
+    def __init__(self, keeper: Keeper, setting: messages.Setting) -> None:
+        self._setting = setting
+        self._pid = os.getpid()
         self._save_due = threading.Condition()
         callbacks = Worker("callbacks", exit_timeout_s=0).__enter__()
         super().__init__(keeper, SaveQueue(None, self._on_save_due, callbacks=callbacks))
         self._flush_lock = threading.Lock()
         """Keeps the saves in order, without making `save` wait for a large one to be sent."""
-        self._socket = socket.create_connection((LOOPBACK, port))
-        self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._socket.settimeout(None)  # the script may have set a default
-        self._socket.sendall(secret)
+        self._socket = reports.connect(setting)
+        if sys.platform != "win32":
+            os.register_at_fork(after_in_child=self._socket.close)  # a child's stale save must never be sent
         self._send_lock = threading.Lock()
         self._by_port: dict[int, Player] = {}
+        self._forgotten_ports: set[int] = set()
         self._clock = messages.Clock(0.0, is_running=False), time.monotonic()
         """The latest message, and when it arrived."""
         self._latest_reading = 0.0
         self._started = threading.Event()
-        self._crashes = CrashWatch(lambda error: self._report(f"crashed with {describe(error)}"))
+        self._crashes = CrashWatch(self._on_crash)
         show_clock(keeper.codec.clocked, self._room_time)
-        self._send(messages.Attached(keeper.codec.constants_digest, bool(keeper.codec.clocked)))
+        os.environ[messages.DESCENDANT_VARIABLE] = str(setting)
+        self._send(
+            messages.Attached(keeper.codec.shape, keeper.codec.constants_digest, bool(keeper.codec.clocked))
+        )
         self._start_thread("control", self._receive)
         self._start_thread("saves", self._send_saves)
         self._started.wait()
         with closing(bind_random_pair(os.urandom)) as pair:
             self._port = pair.port
-        self._start_thread("listening", self._report_listening)
+        os.environ[messages.DESCENDANT_VARIABLE] = str(setting._replace(server_port=self._port))
+        atexit.register(self._finish_saves)
+        self._start_thread("listening", self._watch_listener)
+        self._start_thread("mistakes", self._report_mistakes)
 
     def player_at(self, address: tuple[Any, ...]) -> Player:
         if not isinstance(address, tuple | list) or len(address) < 2:
             raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
-        player = self._by_port.get(address[1]) if address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") else None
+        self._check_process("player_at")
+        port = address[1] if address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") else 0
+        player = self._by_port.get(port)
+        if player is None and port in self._forgotten_ports:
+            raise PermissionError(
+                f"the connection from {address[0]}:{port} closed too long ago to name its player; "
+                "call player_at once, when a session begins, and keep the result"
+            )
         if player is None:
             raise PermissionError(
                 f"{address[0]}:{address[1]} is not a player, because it did not connect through hosting.address; "
@@ -239,18 +317,43 @@ class _ChildHost(ServerHost):
         self._crashes.record_player_lookup()
         return player
 
+    @property
+    def _is_forked(self) -> bool:
+        return os.getpid() != self._pid
+
+    def _check_process(self, method: str) -> None:
+        if self._is_forked:
+            refuse(self._setting, method)
+
     def _on_saved(self) -> None:
         self._crashes.record_save()
 
-    def _give_up(self, problem: str, error: BaseException) -> None:
-        log.error("%s: %s", problem, error, stack_info=True, stacklevel=2)
-        self._report(f"{problem}: {error}")
-
-    def _report(self, problem: str) -> None:
+    def _on_ended(self, text: str, reply: Reply[None]) -> None:
         self._flush()
-        with suppress(Exception):  # the process is about to be killed
-            sys.stderr.flush()
-        self._send(messages.Failed(problem.encode(errors="replace").decode()))
+        self._send(messages.End(text))
+
+    def _give_up(self, problem: str, error: BaseException) -> None:
+        if not self._is_forked:
+            self._report(reports.log_failed_call(self._setting, f"{problem}: {error}"))
+            time.sleep(reports.KILL_WAIT_S)
+
+    def _on_crash(self, error: BaseException, print_traceback: Callable[[], object]) -> None:
+        failed = reports.crash_message(error)
+        if self._is_forked or failed.digest != self._setting.printed_failure:
+            print_traceback()
+        if not self._is_forked:
+            self._report(failed)
+
+    def _report(self, failed: messages.Failed) -> None:
+        self._flush()
+        reports.flush_stderr()
+        self._send(failed)
+
+    def _finish_saves(self) -> None:
+        if not self._is_forked:
+            self._flush()
+            with suppress(TimeoutError):
+                (self._ended or self._saves.latest_reply()).exception(EXIT_WAIT_S)
 
     def _room_time(self) -> float:
         clock, arrived_at = self._clock
@@ -264,7 +367,7 @@ class _ChildHost(ServerHost):
                 function()
             except Exception as error:
                 log.exception("the library's %s thread failed", name)
-                self._send(messages.Failed(f"crashed with {describe(error)}"))
+                self._send(reports.crash_message(error))
 
         thread = threading.Thread(target=run, name=f"failover {name}", daemon=True)
         hide_from_debuggers(thread)
@@ -300,7 +403,8 @@ class _ChildHost(ServerHost):
                     self._on_message(message)
                     if messages.is_answered(message):
                         self._send(messages.Done())
-        os._exit(1)  # the player's process has ended
+        if not self._is_forked:  # under gevent or eventlet, this thread survives a fork
+            os._exit(1)  # the player's process has ended
 
     def _on_message(self, message: messages.Message) -> None:
         match message:
@@ -308,12 +412,15 @@ class _ChildHost(ServerHost):
                 self._clock = message, time.monotonic()
             case messages.Saved():
                 self._saves.confirm(message.number)
+            case messages.Ended() if self._ended is not None and not self._ended.done():
+                self._ended.set_result(None)
             case messages.Players():
                 self._players = tuple(Player(*each) for each in message.names.items())
             case messages.Introduce():
                 self._crashes.record_connection()
                 self._by_port[message.port] = Player(message.player_id, message.name)
             case messages.Forget():
+                self._forgotten_ports.add(message.port)
                 self._by_port.pop(message.port, None)
             case messages.Flush():
                 self._flush()
@@ -327,20 +434,12 @@ class _ChildHost(ServerHost):
                 self._is_from_peer = message.is_from_peer
                 self._started.set()
 
-    def _report_listening(self) -> None:
-        """Connecting to find out would look like a player, and a client's first datagram must not be lost."""
-        began = time.monotonic()
-        try:
-            while self._port not in _own_ports():
-                time.sleep(LISTEN_POLL_S + (time.monotonic() - began) / 20)
-        except (OSError, psutil.Error):
-            time.sleep(ASSUMED_LISTENING_S)
+    def _watch_listener(self) -> None:
+        listeners.wait_until_listening(self._port)
         self._send(messages.Listening(self._port))
+        if listeners.wait_until_abandoned(self._port, self._crashes):
+            self._report(messages.Failed("has ended its main thread, and no other thread answers the players"))
 
-
-def _own_ports() -> set[int]:
-    if sys.platform != "win32":
-        return {each.laddr.port for each in psutil.Process().net_connections() if each.laddr}
-    # Wine reports process 0 for a socket that has transferred no data, and a TCP listener never transfers any.
-    listeners = [each for each in psutil.net_connections() if not each.raddr and each.pid in (0, os.getpid())]
-    return {each.laddr.port for each in listeners if each.laddr}
+    def _report_mistakes(self) -> None:
+        for mistake in listeners.find_mistakes(self._port):
+            self._send(mistake)

@@ -7,12 +7,16 @@ import re
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
+from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pathlib import Path, PureWindowsPath
 
 from failover import UsageError
 from failover.hosting.script.messages import VARIABLE
-from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, is_packed, packed_executable
+from failover.node.hosting.packed_server import SERVER_ARGUMENT
+from failover.node.hosting.watchdog_command import is_packed, packed_executable
+
+Stamps = dict[Path, tuple[int, int]]
 
 
 @dataclass(frozen=True)
@@ -22,6 +26,18 @@ class Command:
     name: str
     """The script's file name or the module's name, for messages."""
     arguments: tuple[str, ...]
+    path: Path | None = None
+    """The script's source, unless the game is packaged."""
+
+    def read_stamps(self) -> Stamps:
+        """Return what changes when the script is edited, or a module beside it."""
+        stamps = {}
+        with suppress(OSError):
+            for path in {self.path, *self.path.parent.glob("*.py")} if self.path else ():
+                with suppress(OSError):  # an editor is replacing the file
+                    status = path.stat()
+                    stamps[path] = status.st_mtime_ns, status.st_size
+        return stamps
 
 
 def is_script(server: str) -> bool:
@@ -45,10 +61,12 @@ def find_command(server: object) -> Command:
     if is_packed():
         return Command(name, _packed_arguments(text))
     if is_script(text):
-        return Command(name, (sys.executable, str(_find_script(text))))
-    if not _is_importable(text):
+        path = _find_script(text)
+        return Command(name, (sys.executable, str(path)), path)
+    spec = _find_module(text)
+    if spec is None:
         raise UsageError(f'server={text!r} is not an importable module; for a script, pass its name with ".py"')
-    return Command(name, (sys.executable, "-m", text))
+    return Command(name, (sys.executable, "-m", text), Path(spec.origin) if spec.origin else None)
 
 
 def _find_script(text: str) -> Path:
@@ -68,7 +86,7 @@ def _packed_arguments(server: str) -> tuple[str, ...]:
             "a packaged game cannot start its server unless its main script first calls failover.freeze_support()"
         )
     modules = [packed_name(server), PureWindowsPath(server).stem] if is_script(server) else [server]
-    for module in filter(_is_importable, modules):
+    for module in filter(_find_module, modules):
         return executable, SERVER_ARGUMENT, module
     raise UsageError(
         f"the server, {server}, is not part of this packaged game; pass --server to `failover pack game`, or "
@@ -76,7 +94,7 @@ def _packed_arguments(server: str) -> tuple[str, ...]:
     )
 
 
-def _is_importable(module: str) -> bool:
+def _find_module(module: str) -> ModuleSpec | None:
     with suppress(ImportError, ValueError):
-        return find_spec(module) is not None
-    return False
+        return find_spec(module)
+    return None

@@ -8,8 +8,9 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import ExitStack, asynccontextmanager, suppress
+from typing import Any
 
 import trio
 
@@ -19,12 +20,16 @@ EXIT_TIMEOUT_S = 2.0
 
 
 @asynccontextmanager
-async def open_contained(arguments: Sequence[str], environment: Mapping[str, str]) -> AsyncIterator[trio.Process]:
-    """Run a command until the block exits. It gets no standard input, and no Ctrl+C. Raises OSError."""
+async def open_contained(arguments: Sequence[str], **options: Any) -> AsyncIterator[trio.Process]:
+    """Run a command until the block exits. It gets no standard input, and no Ctrl+C. Raises OSError.
+
+    Args:
+        options: Further arguments for `subprocess.Popen`.
+    """
     process = None
     try:
         with ExitStack() as cleanup:
-            process = await _start(arguments, environment, cleanup)
+            process = await _start(arguments, options, cleanup)
             yield process
     finally:
         if process is not None:
@@ -54,7 +59,7 @@ if sys.platform == "win32":
             ("memory", ctypes.c_size_t * 4),
         )
 
-    async def _start(arguments: Sequence[str], environment: Mapping[str, str], cleanup: ExitStack) -> trio.Process:
+    async def _start(arguments: Sequence[str], options: dict[str, Any], cleanup: ExitStack) -> trio.Process:
         """Windows kills a job's processes when its last handle is closed."""
         kernel32 = ctypes.WinDLL("kernel32", use_last_error=True)
         kernel32.CreateJobObjectW.restype = kernel32.OpenProcess.restype = wintypes.HANDLE
@@ -65,7 +70,7 @@ if sys.platform == "win32":
         if not kernel32.SetInformationJobObject(job, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), size):
             raise ctypes.WinError(ctypes.get_last_error())
         process = await trio.lowlevel.open_process(
-            arguments, stdin=subprocess.DEVNULL, env=environment, creationflags=subprocess.CREATE_NEW_PROCESS_GROUP
+            arguments, stdin=subprocess.DEVNULL, creationflags=subprocess.CREATE_NEW_PROCESS_GROUP, **options
         )
         cleanup.callback(process.kill)
         handle = wintypes.HANDLE(kernel32.OpenProcess(_SET_QUOTA_AND_TERMINATE, False, process.pid))
@@ -80,14 +85,14 @@ else:
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
 
-    async def _start(arguments: Sequence[str], environment: Mapping[str, str], cleanup: ExitStack) -> trio.Process:
+    async def _start(arguments: Sequence[str], options: dict[str, Any], cleanup: ExitStack) -> trio.Process:
         reader, writer = os.pipe()
         cleanup.callback(os.close, writer)
         inherited_files.close_on_fork(writer)
         cleanup.callback(inherited_files.unregister, writer)
         try:
             process = await trio.lowlevel.open_process(
-                ["/bin/sh", "-c", _REAPER, "sh", *arguments], stdin=reader, env=environment, start_new_session=True
+                ["/bin/sh", "-c", _REAPER, "sh", *arguments], stdin=reader, start_new_session=True, **options
             )
         finally:
             os.close(reader)

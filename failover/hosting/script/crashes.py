@@ -15,6 +15,7 @@ import threading
 import traceback
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
@@ -29,10 +30,16 @@ _CONNECTION_ERROR = re.compile("Closed|Disconnect|Connection|BrokenPipe|Incomple
 
 
 class CrashWatch:
-    """Extends Python's hooks for uncaught exceptions. They still print the traceback."""
+    """Extends Python's hooks for uncaught exceptions.
 
-    def __init__(self, on_crash: Callable[[BaseException], None]) -> None:
+    Args:
+        on_crash: Receives the exception, and a function that prints its traceback.
+    """
+
+    def __init__(self, on_crash: Callable[[BaseException, Callable[[], object]], None]) -> None:
+        self.connection_count = 0
         self._on_crash = on_crash
+        self._player_threads: WeakSet[threading.Thread] = WeakSet()
         self._savers: WeakSet[threading.Thread] = WeakSet()
         self._early_threads: WeakSet[threading.Thread] | None = None
         self._task_saves: WeakKeyDictionary[asyncio.Task[Any], int] = WeakKeyDictionary()
@@ -54,43 +61,49 @@ class CrashWatch:
                 task.add_done_callback(lambda _: task.get_loop().call_later(RETRIEVAL_S, self._check_task, task))
 
     def record_player_lookup(self) -> None:
-        """Record that the calling task serves one player."""
+        """Record that the calling thread or task serves a player."""
+        self._player_threads.add(threading.current_thread())
         if task := _current_task():
             self._player_tasks.add(task)
 
     def record_connection(self) -> None:
         """Record that a player is about to connect."""
+        self.connection_count += 1
         if self._early_threads is None:
             self._early_threads = WeakSet(threading.enumerate())
+
+    def has_player_threads(self) -> bool:
+        """Return whether any thread but the main one seems to serve a player."""
+        threads = set(threading.enumerate()) - {threading.main_thread()}
+        early = self._early_threads
+        return any(each in self._player_threads or (early is not None and each not in early) for each in threads)
 
     def _on_main_error(
         self, kind: type[BaseException], error: BaseException, frames: TracebackType | None
     ) -> None:
-        self._main_hook(kind, error, frames)
-        self._on_crash(error)
+        self._on_crash(error, partial(self._main_hook, kind, error, frames))
 
     def _on_thread_error(self, failure: threading.ExceptHookArgs) -> None:
-        self._thread_hook(failure)
-        self._check_thread(failure.exc_value)
+        self._check_thread(failure.exc_value, partial(self._thread_hook, failure))
 
     def _on_unraisable(self, failure: Any) -> None:
-        self._unraisable_hook(failure)
-        if "thread started by" in (failure.err_msg or ""):  # `_thread.start_new_thread`
-            self._check_thread(failure.exc_value)
+        is_from_thread = "thread started by" in (failure.err_msg or "")  # `_thread.start_new_thread`
+        self._check_thread(failure.exc_value if is_from_thread else None, partial(self._unraisable_hook, failure))
 
-    def _check_thread(self, error: BaseException | None) -> None:
+    def _check_thread(self, error: BaseException | None, print_traceback: Callable[[], object]) -> None:
         thread = threading.current_thread()
         is_early = self._early_threads is None or thread in self._early_threads
         if isinstance(error, Exception) and is_early and thread in self._savers:
-            self._on_crash(error)
+            self._on_crash(error, print_traceback)
+        else:
+            print_traceback()
 
     def _check_task(self, task: asyncio.Task[Any]) -> None:
         is_unretrieved = getattr(task, "_log_traceback", False)  # asyncio reports this only on garbage collection
         if is_unretrieved and (error := task.exception()):
             has_had_players = self._early_threads is not None
             if not (has_had_players and _CONNECTION_ERROR.search(type(error).__name__)):
-                traceback.print_exception(error)
-                self._on_crash(error)
+                self._on_crash(error, partial(traceback.print_exception, error))
 
 
 def _reads_stream(task: asyncio.Task[Any]) -> bool:

@@ -66,6 +66,10 @@ class Dialer:
             return None
         return tunnel
 
+    @property
+    def _is_idle(self) -> bool:
+        return self.is_suspended or bool(self._link.ending)
+
     async def run(self) -> None:
         """Open a tunnel whenever there is none. The last one is closed when this is canceled."""
         try:
@@ -87,7 +91,7 @@ class Dialer:
         while True:
             server_id = self._link.server_id
             leader = self._internals.latest_leader
-            if self.tunnel is not None or self.is_suspended or not server_id or leader is None:
+            if self.tunnel is not None or self._is_idle or not server_id or leader is None:
                 self._hello = None
                 await self._changed.wait()
             elif leader == self._member.id:
@@ -124,7 +128,7 @@ class Dialer:
         hello = self._hello
         if hello is not None and hello.tunnel == packet.tunnel:
             self._hello = None
-            if isinstance(packet, End) or self.is_suspended or self._nursery.cancel_scope.cancel_called:
+            if isinstance(packet, End) or self._is_idle or self._nursery.cancel_scope.cancel_called:
                 return
             new_tunnel = RemoteTunnel(hello.tunnel, message.sender, self._send_packets)
             self._nursery.start_soon(new_tunnel.run)

@@ -1,23 +1,49 @@
 """The messages between a player's process and its child. Both run the same library, and trust each other.
 
 They travel over a loopback TCP connection, which leaves the standard streams to the script. The child first sends
-the secret from `VARIABLE`. Each message is then a length and a CBOR array. The child answers each of the player's
-messages but `Saved` with `Done`, in order. The world in a `Save` is sealed.
+`Setting.secret`. Each message is then a length and a CBOR array. The child answers each of the player's messages
+but `Saved` with `Done`, in order. The world in a `Save` is sealed.
+
+The first connection to send `Attached` is the server's. Any other, as from a descendant, can only send `Failed`.
 """
 
 from __future__ import annotations
 
+import zlib
 from collections.abc import Iterator
-from typing import NamedTuple, get_args
+from typing import Literal, NamedTuple, Self, get_args
 
 import cbor2
 
 from failover.hosting.save_queue import Save
 
 VARIABLE = "FAILOVER_SERVER"
-"""Holds the port, the secret in hexadecimal and the game's version, separated by spaces."""
+"""Holds the `Setting` until the script calls `attach`."""
+DESCENDANT_VARIABLE = "FAILOVER_SERVER_PARENT"
+"""Holds it afterward, for the processes that the script starts."""
 SECRET_SIZE = 16
 RECEIVE_SIZE = 65_536
+
+
+class Setting(NamedTuple):
+    """What a script's process learns from its environment."""
+
+    port: int
+    """The port on which the player's process listens."""
+    secret: bytes
+    version: int
+    printed_failure: int
+    """The `Failed.digest` of the previous run, whose error is not printed again."""
+    server_port: int = 0
+    """The port of `ServerHost.address`, once there is one."""
+
+    @classmethod
+    def parse(cls, text: str) -> Self:
+        """Reverse `str`."""
+        return cls(*cbor2.loads(bytes.fromhex(text)))
+
+    def __str__(self) -> str:
+        return cbor2.dumps(list(self)).hex()
 
 
 class Check(NamedTuple):
@@ -67,6 +93,10 @@ class Saved(NamedTuple):
     number: int
 
 
+class Ended(NamedTuple):
+    """Confirms `End`."""
+
+
 class Flush(NamedTuple):
     """Asks for any waiting save, which then precedes `Done`."""
 
@@ -74,6 +104,7 @@ class Flush(NamedTuple):
 class Attached(NamedTuple):
     """The script has called `attach`."""
 
+    shape: str
     constants_digest: str
     is_clocked: bool
 
@@ -82,6 +113,19 @@ class Listening(NamedTuple):
     """The script has bound its address."""
 
     port: int
+
+
+class End(NamedTuple):
+    """Ends the game, after the saves so far."""
+
+    text: str
+
+
+class Mistake(NamedTuple):
+    """A warning for the author. `text` completes a sentence that starts with the script's name."""
+
+    kind: Literal["interface", "port", "child"]
+    text: str
 
 
 class Misfit(NamedTuple):
@@ -94,14 +138,26 @@ class Failed(NamedTuple):
     """The server cannot continue. `problem` completes a sentence that starts with the script's name."""
 
     problem: str
+    is_printed: bool = False
+    """Whether the script's own output has the problem, with the author's line."""
+
+    @classmethod
+    def printed(cls, problem: str) -> Self:
+        """Replace the characters that CBOR cannot encode, as in a file name that is not UTF-8."""
+        return cls(problem.encode(errors="replace").decode(), is_printed=True)
+
+    @property
+    def digest(self) -> int:
+        """Identifies the problem."""
+        return zlib.crc32(self.problem.encode())
 
 
 class Done(NamedTuple):
     """The child has handled one more message."""
 
 
-ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Flush
-FromChild = Attached | Listening | Save | Misfit | Failed | Done
+ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Ended | Flush
+FromChild = Attached | Listening | Save | End | Mistake | Misfit | Failed | Done
 Message = ToChild | FromChild
 
 _TYPES = {each.__name__: each for each in get_args(Message)}

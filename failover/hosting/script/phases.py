@@ -19,7 +19,8 @@ Most transitions depend on `Facts`, and not on events. The supervisor may thus c
 does not matter in which order it notices a new epoch and a new log entry, or if it misses a short period entirely.
 
 A failure is the exception. `on_failure` leads from any phase to ABSENT, or after `FAILURES_MAX` in a row, to
-RETIRED, which is final. If this computer is the host, it must then resign, so that another one gets its turn.
+RETIRED. If this computer is the host, it must then resign, so that another one gets its turn. RETIRED lasts until
+the script is edited. A computer that has retired as a standby also gets one more attempt if it becomes the host.
 """
 
 from __future__ import annotations
@@ -77,6 +78,7 @@ class Facts:
     is_suspended: bool
     """Whether no server may run here, because of a long pause, or because the member has stopped."""
     is_closing: bool
+    """Whether no further server may start, because the game is being closed or has ended."""
 
 
 class Life:
@@ -97,9 +99,14 @@ class Life:
         self._awaited_s = 0.0
         """For how long that period has been waiting for a server that listens."""
 
+    @property
+    def has_given_up(self) -> bool:
+        """Whether becoming the host would cause no further attempt."""
+        return self.phase is Phase.RETIRED and self._failed_in is not None
+
     def must_resign(self, epoch: Epoch | None) -> bool:
         """Return whether this computer must give up a period as host."""
-        return epoch is not None and (epoch == self._failed_in or self.phase is Phase.RETIRED)
+        return epoch is not None and (epoch == self._failed_in or self.has_given_up)
 
     def advance(self, facts: Facts) -> Action | None:
         """Make one transition, or return None if the facts call for none."""
@@ -108,6 +115,8 @@ class Life:
         is_named = facts.named_id == self.server_id
         match self.phase:
             case Phase.ABSENT if not facts.is_closing:
+                return self._enter(Phase.LAUNCHING, Action.LAUNCH)
+            case Phase.RETIRED if may_claim:
                 return self._enter(Phase.LAUNCHING, Action.LAUNCH)
             case Phase.LAUNCHING if facts.is_attached:
                 return self._enter(Phase.STANDBY)
@@ -134,9 +143,20 @@ class Life:
     def on_failure(self, epoch: Epoch | None) -> None:
         """Record that the process has ended by itself or been found faulty, in `Facts.epoch`."""
         self._failed_in = epoch
-        self._failure_count += 1
         self._awaited_s = 0.0
-        self.phase = Phase.ABSENT if self._failure_count < FAILURES_MAX else Phase.RETIRED
+        if self._failure_count + 1 < FAILURES_MAX:
+            self._failure_count += 1
+            self.phase = Phase.ABSENT
+        else:
+            self.phase = Phase.RETIRED
+
+    def on_edit(self) -> bool:
+        """Record that the script has changed. Return whether it is launched again, which a server never is."""
+        if self.phase not in (Phase.RETIRED, Phase.STANDBY):
+            return False
+        self._failure_count = 0
+        self.phase = Phase.ABSENT
+        return True
 
     def step(self, step_s: float, epoch: Epoch | None, *, is_paused: bool) -> str:
         """Advance the timers. Return why the process has taken too long, or "". Steps exclude a freeze."""

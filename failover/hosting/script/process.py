@@ -8,20 +8,24 @@ import socket
 import sys
 from collections.abc import Callable
 from contextlib import suppress
+from pathlib import Path
 from typing import NoReturn
 
 import trio
 
 from failover.hosting.addresses import LOOPBACK
-from failover.hosting.script import messages
+from failover.hosting.script import messages, output
 from failover.hosting.script.command import Command
 from failover.hosting.script.containment import open_contained
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 SECRET_TIMEOUT_S = 10.0
-LAST_MESSAGES_S = 0.2
+ACCEPT_RETRY_S = 0.01
+LAST_MESSAGES_S = 2.0
 """How long the messages of a process that has exited are read, if a descendant keeps its connection open."""
+STARTUP_FOLDER = Path(__file__).with_name("startup")
+BREAKPOINT_HOOK = "failover.hosting.script.reports.skip_breakpoint"
 
 
 @ki_protected
@@ -29,26 +33,38 @@ class ScriptProcess:
     """Starts as a standby. `run` must be running.
 
     Args:
-        on_failure: Called once if the process ends, or reports `Failed`, before `kill` is called. It receives a
-            sentence without a period.
+        setting: Lacks the port, which `run` opens.
+        on_failure: Called once if the process ends, or reports `Failed`, before `kill` is called.
     """
 
     def __init__(
-        self, command: Command, version: int, secret: bytes, changed: Signal, on_failure: Callable[[str], None]
+        self,
+        command: Command,
+        setting: messages.Setting,
+        changed: Signal,
+        on_failure: Callable[[messages.Failed], None],
     ) -> None:
+        self.stamps = command.read_stamps()
         self.attached: messages.Attached | None = None
+        self.mistakes: dict[str, messages.Mistake] = {}
+        """The first of each kind."""
+        self.misfit = ""
+        """The answer to the latest `Check`, or "" if that world fits."""
+        self.exit_status: int | None = None
+        """None unless the process has ended by itself."""
         self.is_over = False
         """Once this is true, none of the process's messages has any effect."""
         self.on_message: Callable[[messages.Message], None] = lambda message: None
         self.sent_count = 0
         self.answered_count = 0
         self._command = command
-        self._version = version
-        self._secret = secret
+        self._setting = setting
         self._changed = changed
         self._on_failure = on_failure
         self._scope = trio.CancelScope()
         self._socket: socket.socket | None = None
+        self._disconnected = trio.Event()
+        self._reported_misfit = ""
         self._unsent = bytearray()
         self._has_unsent = Signal()
         self._answered = Signal()
@@ -69,6 +85,17 @@ class ScriptProcess:
         while self.answered_count < number and not self.is_over:
             await self._answered.wait()
 
+    async def wait_until_attached(self) -> None:
+        """Wait until the script has called `attach`, or the process is over."""
+        while not self.attached and not self.is_over:
+            await self._changed.wait()
+
+    async def check(self, world: bytes, *, is_from_peer: bool) -> None:
+        """Update `misfit` for a sealed world."""
+        self._reported_misfit = ""
+        await self.request(messages.Check(world, is_from_peer))
+        self.misfit = self._reported_misfit
+
     def kill(self) -> None:
         """End the process and its descendants."""
         self.is_over = True
@@ -76,81 +103,91 @@ class ScriptProcess:
         self._answered.notify()
         self._changed.notify()
 
-    def fail(self, problem: str) -> None:
-        """End the process because of a problem, which completes a sentence that starts with the script's name."""
+    def fail(self, failed: messages.Failed) -> None:
+        """End the process because of a problem."""
         if not self.is_over:
             self.kill()
-            self._on_failure(f"{self._command.name} {problem}")
+            self._on_failure(failed)
 
     async def run(self) -> None:
         """Start the process, and exchange messages with it until it is over."""
         with self._scope:
             try:
                 with socket.create_server((LOOPBACK, 0)) as listener:
-                    status = await self._run_process(listener)
+                    status = self.exit_status = await self._run_process(listener)
             except OSError as error:
-                self.fail(f"cannot be started: {error.strerror or error}")
+                self.fail(messages.Failed(f"cannot be started: {error.strerror or error}"))
                 return
             ending = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
-            self.fail(ending if self.attached else f"{ending} before it called attach()")
+            self.fail(messages.Failed(ending if self.attached else f"{ending} before it called attach()"))
 
     async def _run_process(self, listener: socket.socket) -> int:
-        environment = os.environ | {
-            messages.VARIABLE: f"{listener.getsockname()[1]} {self._secret.hex()} {self._version}",
-            "PYTHONPATH": os.pathsep.join(each for each in sys.path if isinstance(each, str)),
-            "PYTHONUNBUFFERED": "1",  # the process is killed, so its buffers would be lost
-        }
-        async with open_contained(self._command.arguments, environment) as process:
-            async with open_unwrapping_nursery() as nursery:
-                nursery.start_soon(self._converse, listener)
-                status = await process.wait()
-                nursery.cancel_scope.relative_deadline = LAST_MESSAGES_S
-            return status
+        with output.open_pipes() as pipes:
+            environment = self._environment(listener.getsockname()[1], has_pipes=bool(pipes))
+            async with open_contained(self._command.arguments, env=environment, **pipes) as process:
+                async with open_unwrapping_nursery() as nursery:
+                    nursery.start_soon(self._accept, listener, nursery)
+                    status = await process.wait()
+                    if self.attached:
+                        with trio.move_on_after(LAST_MESSAGES_S):
+                            await self._disconnected.wait()
+                    nursery.cancel_scope.cancel()
+                return status
 
-    async def _converse(self, listener: socket.socket) -> None:
-        with await self._accept(listener) as sock:
+    def _environment(self, port: int, *, has_pipes: bool) -> dict[str, str]:
+        search_path = [each for each in sys.path if isinstance(each, str)]
+        environment = os.environ | {
+            messages.VARIABLE: str(self._setting._replace(port=port)),
+            "PYTHONPATH": os.pathsep.join([str(STARTUP_FOLDER), *search_path]),
+            "PYTHONUNBUFFERED": "1",  # the process is killed, so its buffers would be lost
+            "PYTHONBREAKPOINT": os.environ.get("PYTHONBREAKPOINT") or BREAKPOINT_HOOK,
+        }
+        if has_pipes:
+            environment["PYTHONIOENCODING"] = output.PIPE_ENCODING
+        return environment
+
+    async def _accept(self, listener: socket.socket, nursery: trio.Nursery) -> NoReturn:
+        listener.setblocking(False)
+        while True:
+            await trio.lowlevel.wait_readable(listener)
+            try:
+                sock, _ = listener.accept()
+            except OSError:  # the caller has given up, or this process has too many files
+                await trio.sleep(ACCEPT_RETRY_S)
+            else:
+                nursery.start_soon(self._converse, sock)
+
+    async def _converse(self, sock: socket.socket) -> None:
+        with sock:
+            sock.setblocking(False)
+            if not await self._has_secret(sock):
+                return
             with suppress(OSError):  # macOS refuses this once the peer has closed
                 sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self._socket = sock
             buffer = bytearray()
             async with open_unwrapping_nursery() as nursery:
-                nursery.start_soon(self._write, sock)
                 while data := await _receive(sock, messages.RECEIVE_SIZE):
                     buffer += data
                     for message in messages.take_messages(buffer):
-                        self._on_message(message)
+                        if isinstance(message, messages.Attached) and self._socket is None:
+                            self._socket = sock
+                            nursery.start_soon(self._write, sock)
+                        if sock is self._socket or isinstance(message, messages.Failed):
+                            self._on_message(message)
+                        else:
+                            nursery.cancel_scope.cancel()
                 nursery.cancel_scope.cancel()
+            if sock is self._socket:
+                self._disconnected.set()
 
-    async def _accept(self, listener: socket.socket) -> socket.socket:
-        """Return the first connection that presents the secret. Any local program can connect."""
-        found: list[socket.socket] = []
-
-        async def check(sock: socket.socket) -> None:
-            received = b""
-            try:
-                with trio.move_on_after(SECRET_TIMEOUT_S):
-                    while len(received) < len(self._secret):
-                        data = await _receive(sock, len(self._secret) - len(received))
-                        if not data:
-                            return
-                        received += data
-                    if not found and hmac.compare_digest(received, self._secret):
-                        found.append(sock)
-                        nursery.cancel_scope.cancel()
-            finally:
-                if sock not in found:
-                    sock.close()
-
-        listener.setblocking(False)
-        async with open_unwrapping_nursery() as nursery:
-            while True:
-                await trio.lowlevel.wait_readable(listener)
-                with suppress(OSError):  # the caller has given up
-                    sock, _ = listener.accept()
-                    sock.setblocking(False)
-                    nursery.start_soon(check, sock)
-        listener.close()
-        return found[0]
+    async def _has_secret(self, sock: socket.socket) -> bool:
+        """Any local program can connect."""
+        secret = self._setting.secret
+        received = b""
+        with trio.move_on_after(SECRET_TIMEOUT_S):
+            while len(received) < len(secret) and (data := await _receive(sock, len(secret) - len(received))):
+                received += data
+        return hmac.compare_digest(received, secret)
 
     async def _write(self, sock: socket.socket) -> NoReturn:
         while True:
@@ -178,7 +215,11 @@ class ScriptProcess:
                 self.attached = message
                 self._changed.notify()
             case messages.Failed():
-                self.fail(message.problem)
+                self.fail(message)
+            case messages.Misfit():
+                self._reported_misfit = message.reason
+            case messages.Mistake():
+                self.mistakes.setdefault(message.kind, message)
             case _:
                 self.on_message(message)
 

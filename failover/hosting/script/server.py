@@ -48,6 +48,11 @@ class Server:
         self.end: ServerEnd | None = None
         """None until the server is listening."""
         self.unresponsive_s = 0.0
+        self.has_saved = False
+        self.ending = ""
+        """The text of `ServerHost.end`, committed or not. From then on, the server outlasts its process."""
+        self._is_stopped = False
+        self._accepts_saves = True
         self._link = link
         self._period = period
         self._nursery = nursery
@@ -66,7 +71,7 @@ class Server:
 
     def has_lease(self) -> bool:
         """Return whether the server may act. This reads the clock, so it is false at once after a freeze."""
-        return not self.process.is_over and not self._period.stop_reason and self._period.host.is_running()
+        return not self._is_stopped and not self._period.stop_reason and self._period.host.is_running()
 
     def resume(self, period: Period) -> None:
         """Let the saves and the traffic flow. The caller has checked that this period's log names this server."""
@@ -82,15 +87,22 @@ class Server:
         with trio.move_on_after(FLUSH_TIMEOUT_S):
             await self.process.request(messages.Flush())
 
+    def end_connections(self) -> None:
+        """See `ServerEnd.end_connections`. The server must not save that its players have disconnected."""
+        self._accepts_saves = False
+        if self.end is not None:
+            self.end.end_connections()
+
     def stop(self) -> None:
         """End the server. It can save nothing after this, so it cannot save that its players have disconnected."""
+        self._is_stopped = True
         self.process.kill()
         if self.end is not None:
             self.end.close()
 
     def step(self, step_s: float) -> None:
         """Check the process, and disconnect the players who are gone."""
-        has_answered = self.process.answered_count > self._answered_count
+        has_answered = self.process.answered_count > self._answered_count or self.process.is_over
         self._answered_count = self.process.answered_count
         self.unresponsive_s = 0.0 if has_answered else self.unresponsive_s + step_s
         if self.process.answered_count == self.process.sent_count:
@@ -132,9 +144,13 @@ class Server:
         return is_member and has_seat and not MemberInternals(self._link.member).has_exited(member)
 
     def _on_message(self, message: messages.Message) -> None:
-        if isinstance(message, Save):
+        if isinstance(message, Save) and self._accepts_saves:
+            self.has_saved = True
             self._unconfirmed = message
             self._submit()
+        elif isinstance(message, messages.End):
+            self.ending = message.text
+            self._changed.notify()
         elif isinstance(message, messages.Listening):
             self.end = ServerEnd(
                 self.id,

@@ -10,10 +10,10 @@ from typing import NoReturn
 import trio
 
 import failover
-from failover import Epoch, MalformedBytes, Unreliable, WrongVersion
+from failover import Epoch, MalformedBytes, MemberId, Unreliable
 from failover.encoding.displayed_text import displayed_title
 from failover.hosting.addresses import LOOPBACK
-from failover.hosting.availability import STEP_S, host_problem
+from failover.hosting.availability import STEP_S, host_problem, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
@@ -21,28 +21,31 @@ from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.period import Period
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.script import messages
+from failover.hosting.script.advice import Advice
 from failover.hosting.script.command import Command
 from failover.hosting.script.dialer import Dialer
-from failover.hosting.script.phases import FAILURES_MAX, START_TIMEOUT_S, Action, Facts, Life, Phase
+from failover.hosting.script.ending import LAGGING_S, Ending
+from failover.hosting.script.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
 from failover.hosting.script.process import ScriptProcess
+from failover.hosting.script.readiness import Readiness
 from failover.hosting.script.server import Server
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals
-from failover.rooms import Player, Reply
-from failover.rooms.own_server import PROBLEM_SIZE_MAX, OwnServer, ServerLink, WorldLog
+from failover.rooms import InvalidMove, Player, Reply
+from failover.rooms.own_server import PROBLEM_SIZE_MAX, Ability, OwnServer, ServerLink, Status, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
-from failover.worlds import NO_WORLD, SavedWorld, WorldCodec, unseal_untrusted
-from failover.worlds.annotated.conversion import Mismatch
+from failover.worlds import NO_WORLD, SavedWorld, WorldCodec
 
 log = player_logger()
 
 WAIT_S = 3.0
 """After this long without a server, the client's connections are closed, so that it can show the prompt."""
 OPENING_TIMEOUT_S = 30.0
-CHECK_TIMEOUT_S = 60.0
 NOTICE_S = 5.0
 """For how long the players see why the previous server failed, once the next one is running."""
+STANDBY_POLL_S = 1.0
+UNABLE_SHOWN_MAX = 2
 
 
 @ki_protected
@@ -61,6 +64,9 @@ class Supervisor(OwnServer):
         self.address: tuple[str, int]
         self.settled: Reply[None] = Reply()
         """Completes once a client can connect, or the prompt explains why not."""
+        self.ending = Ending()
+        self.unable: dict[MemberId, str] = {}
+        """The latest result of `unable_computers`. Any thread may read this."""
         self._role = role
         self._command = command
         self._codec = codec
@@ -69,15 +75,13 @@ class Supervisor(OwnServer):
         self._entropy = entropy
         self._nursery: trio.Nursery
         self._changed = Signal()
-        self._checked: SavedWorld | None = None
-        """The saved world with which the game was opened, without its data."""
 
         self._life = Life(partial(entropy, SERVER_ID_SIZE))
         self._process: ScriptProcess
         """The latest process, which may be over."""
         self._server: Server | None = None
-        self._failure = ""
-        """Why the latest process that failed did so."""
+        self._readiness = Readiness(self._life, command, codec)
+        self._advice = Advice(command)
 
         self._client: ClientEnd
         self._dialer: Dialer | None = None
@@ -102,30 +106,8 @@ class Supervisor(OwnServer):
                 self._settle()
 
     async def check_saved(self, saved: SavedWorld) -> None:
-        """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
-        sealed = self._codec.restore(saved).state
-        with suppress(Mismatch):
-            inner = unseal_untrusted(sealed, is_from_peer=saved.is_from_peer)
-            self._checked = inner and inner._replace(data=b"")
-        is_older = saved.version < self._codec.model.version
-        standby = self._process
-        with trio.move_on_after(CHECK_TIMEOUT_S):
-            while is_older and not standby.attached and not standby.is_over:
-                await self._changed.wait()
-            if standby.attached and not standby.is_over:
-                answers: list[messages.Message] = []
-                standby.on_message = answers.append
-                await standby.request(messages.Check(sealed, saved.is_from_peer))
-                if answers:
-                    raise WrongVersion(*answers[0])
-                if not standby.is_over:
-                    return
-        if is_older:
-            problem = self._failure or f"{self._command.name} has not done so in {CHECK_TIMEOUT_S:.0f} seconds"
-            raise WrongVersion(
-                f"The server must convert the saved game from version {saved.version}, but {problem}. The saved "
-                "game is unchanged."
-            )
+        """See `OwnServer`."""
+        await self._readiness.check_saved(self._process, saved)
 
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""
@@ -147,6 +129,7 @@ class Supervisor(OwnServer):
                 nursery.start_soon(link.watch_roster, self._on_roster)
                 nursery.start_soon(self._role.locator.watch_networks)
                 nursery.start_soon(self._follow_changes)
+                nursery.start_soon(self._watch_standby)
                 await self._keep_stepping(dialer)
         finally:
             self._dialer = None
@@ -159,20 +142,32 @@ class Supervisor(OwnServer):
 
     async def prepare_handover(self, successor: Player) -> None:
         """See `OwnServer`."""
+        if problem := self.unable.get(MemberId(successor.id)):
+            raise InvalidMove(problem)
         if self._server is not None:
             await self._server.flush()
         await self._role.prepare_handover(successor)
 
     async def finish(self) -> None:
         """See `OwnServer`."""
-        self._role.is_closing = True
         if self._server is not None and self._server.has_lease():
             await self._server.flush()
+        with trio.move_on_after(LAGGING_S):
+            while self._is_winding_down():
+                await self._changed.wait()
+        self._role.is_closing = True
         if self._dialer is not None:
             self._dialer.is_suspended = True
         self._advance()
         self._client.turn_away()
         await self._role.finish()
+
+    def _is_winding_down(self) -> bool:
+        link = self._role.link
+        if self._dialer is None or not link.ending:
+            return self._server is not None and bool(self._server.ending)
+        self._client.turn_away()
+        return self._server is not None or self.ending.has_lagging_players(link)
 
     # --- the phases ---
 
@@ -184,13 +179,14 @@ class Supervisor(OwnServer):
         return period.epoch
 
     def _observe(self) -> Facts:
+        has_finished = self._server is not None and self.ending.has_finished(self._server)
         return Facts(
             epoch=self._epoch,
             named_id=b"" if self._dialer is None else self._role.link.server_id,
             is_attached=self._life.phase is Phase.LAUNCHING and self._process.attached is not None,
             is_listening=self._server is not None and self._server.end is not None,
-            is_suspended=self._dialer is None or self._dialer.is_suspended,
-            is_closing=self._role.is_closing,
+            is_suspended=self._dialer is None or self._dialer.is_suspended or has_finished,
+            is_closing=self._role.is_closing or (self._dialer is not None and bool(self._role.link.ending)),
         )
 
     def _advance(self) -> None:
@@ -210,9 +206,9 @@ class Supervisor(OwnServer):
             self._changed.notify()
 
     def _launch(self) -> None:
-        version = self._codec.model.version
         secret = self._entropy(messages.SECRET_SIZE)
-        self._process = ScriptProcess(self._command, version, secret, self._changed, self._on_failure)
+        setting = messages.Setting(0, secret, self._codec.model.version, self._readiness.printed_failure)
+        self._process = ScriptProcess(self._command, setting, self._changed, self._on_failure)
         self._nursery.start_soon(self._process.run)
 
     def _start_server(self, period: Period) -> None:
@@ -228,23 +224,43 @@ class Supervisor(OwnServer):
         self._server.resume(period)
         world = self._role.link.world
         assert world is not None
-        self._process.send(messages.Start(world, self._is_from_peer(world)))
+        self._process.send(messages.Start(world, self._readiness.is_from_peer(world)))
 
     def _stop_server(self) -> None:
         server, self._server = self._server, None
         if server is not None:
             server.stop()
 
-    def _on_failure(self, problem: str) -> None:
+    def _on_failure(self, failed: messages.Failed) -> None:
+        server = self._server
+        status = self._process.exit_status
+        has_exited = server is not None and status is not None and status >= 0
+        failure = displayed_title(f"{self._command.name} {failed.problem}"[:PROBLEM_SIZE_MAX]).rstrip(".")
+        if server is not None and server.ending:  # the end must still be committed, and the last data delivered
+            return
         self._stop_server()
         self._life.on_failure(self._epoch)
-        self._failure = displayed_title(problem[:PROBLEM_SIZE_MAX]).rstrip(".")
-        if self._life.phase is Phase.RETIRED:
-            log.error("%s; after %d failures, this computer will not run it again", self._failure, FAILURES_MAX)
-            self._role.availability.give_up(self._failure)
-        else:
-            log.error("%s", self._failure)
+        self._readiness.on_failure(failure, failed.digest)
+        self._advice.on_failure(failure, is_printed=failed.is_printed)
+        if has_exited:
+            self._advice.on_exit()
+        if self._life.has_given_up:
+            self._advice.on_given_up()
+        self._update_status()
         self._advance()
+
+    def _update_status(self) -> None:
+        status = Status(Ability.ENDED) if self.ending.text else self._readiness.status(self._process)
+        self._role.availability.script_status = status
+
+    async def _watch_standby(self) -> NoReturn:
+        while True:
+            await trio.sleep(STANDBY_POLL_S)
+            if self._readiness.retry_if_edited(self._process):
+                self._advice.on_edit()
+                self._advance()
+            elif (world := self._role.link.world) is not None:
+                await self._readiness.check_world(self._process, world)
 
     async def _run_tasks(self, scope: trio.CancelScope, task_status: trio.TaskStatus[None]) -> None:
         with scope:
@@ -257,8 +273,7 @@ class Supervisor(OwnServer):
         """The saved room records the digest of the script's constants; see `SavedWorld.is_from_peer`."""
         standby = self._process
         with trio.move_on_after(START_TIMEOUT_S) as waiting:
-            while not standby.attached and not standby.is_over:
-                await self._changed.wait()
+            await standby.wait_until_attached()
         if standby.attached:
             self._codec.constants_digest = standby.attached.constants_digest
         elif waiting.cancelled_caught:
@@ -274,10 +289,17 @@ class Supervisor(OwnServer):
             self._advance()
             if link.world is None:  # a program without `server` cannot read this, and so does not join
                 await period.log.save(NO_WORLD)
-            while not life.must_resign(self._epoch):
+            while link.ending or not life.must_resign(self._epoch):
                 server = self._server
                 if period.stop_reason or self._role.is_closing:
                     await trio.sleep_forever()
+                elif link.ending:
+                    if server is not None:
+                        server.process.send(messages.Ended())
+                    await trio.sleep_forever()
+                elif server is not None and server.ending and server.has_lease():
+                    await period.flush_earlier()
+                    await period.log.end(server.ending)
                 elif life.phase is Phase.CLAIMING:
                     server_id = life.server_id
                     await period.flush()  # an earlier server of this period may have left a save
@@ -289,18 +311,9 @@ class Supervisor(OwnServer):
                 else:
                     await self._changed.wait()
                 self._advance()
-            failure = self._failure
+            failure = self._readiness.failure
             await period.log.set_server(b"", f"{link.name}'s server has stopped: {failure}.")
             self._role.resign(period, failure)
-
-    def _is_from_peer(self, world: bytes) -> bool:
-        with suppress(Mismatch):  # loading reports this
-            if saved := unseal_untrusted(world):
-                checked = self._checked
-                if checked is not None and (checked.shape, checked.version) == (saved.shape, saved.version):
-                    return checked.is_from_peer
-                return saved.version == self._codec.model.version
-        return False
 
     def _on_roster(self) -> None:
         self._advance()
@@ -332,12 +345,14 @@ class Supervisor(OwnServer):
                 dialer.is_suspended = paused_s >= WAIT_S
             self._advance()
             self._check_script(is_paused=is_paused)
+            self.ending.step(self._role.link, self._server)
             self._advance()
             dialer.step(STEP_S)
             if dialer.is_suspended or dialer.waiting_s >= WAIT_S:
                 self._client.turn_away()
             if dialer.waiting_s >= OPENING_TIMEOUT_S:
                 self._settle()
+            self._update_status()
             # The role depends on the script, not on the client, which may block for as long as it likes.
             self._role.step(is_active=self._process.attached is not None and not self._process.is_over)
             self._changed.notify()
@@ -346,9 +361,11 @@ class Supervisor(OwnServer):
         fault = self._life.step(STEP_S, self._epoch, is_paused=is_paused)
         if self._server is not None:
             self._server.step(STEP_S)
+            self._advice.review(self._server, self._role.link.world)
             fault = fault or self._server.find_fault(self._freeze_timeout_s)
         if fault:
-            self._process.fail(fault)
+            causes = self._process.mistakes.values() if self._life.phase is Phase.STARTING else ()
+            self._process.fail(messages.Failed("; it ".join([fault, *(each.text for each in causes)])))
 
     async def _follow_changes(self) -> NoReturn:
         while True:
@@ -362,8 +379,12 @@ class Supervisor(OwnServer):
         destination = self._role.destination
         problem = None
         notice = ""
-        if link.is_paused:
+        self.ending.update(link, self._client)
+        self.unable = unable_computers(link)
+        if link.is_paused or self.ending.text:
             self._settle()
+        elif link.ending:
+            pass
         elif host is not None and self._dialer is not None:
             tunnel = self._dialer.tunnel
             if tunnel is not None and tunnel is not self._announced and tunnel.peer == host.host:
@@ -382,6 +403,9 @@ class Supervisor(OwnServer):
                 notice = f"The server on {host.name}'s computer is not accepting connections."
             if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow:
                 notice = _describe_slow_link(host.name, is_relayed=tunnel.is_relayed)
+            if not notice:
+                standbys = [sentence for member, sentence in self.unable.items() if member != host.host]
+                notice = " ".join(standbys[:UNABLE_SHOWN_MAX])
         self._role.publish(destination, problem, Notice("server", notice) if notice else None)
 
     def _settle(self) -> None:

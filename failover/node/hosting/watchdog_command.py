@@ -8,18 +8,15 @@ from __future__ import annotations
 
 import os
 import re
-import runpy
 import sys
 
 import psutil
 
-from failover.node.hosting import watchdog
+from failover.node.hosting import packed_server, watchdog
 
 WATCHDOG_ARGUMENT = "--failover-watchdog"
-SERVER_ARGUMENT = "--failover-server"
-"""Makes a packaged game run the module in the next argument, for `share_hosting(..., server=...)`."""
 PACKED_MARKER = "failover_packed"
-"""An attribute of `sys` in programs from `failover pack`, which handle both arguments on startup."""
+"""An attribute of `sys` in programs from `failover pack`, which need no `freeze_support`."""
 _INTERPRETER_NAME = re.compile(r"(python|pypy)[0-9.]*[dtw]?(_d)?(\.exe)?", re.IGNORECASE)
 
 _has_freeze_support = False
@@ -41,11 +38,7 @@ def freeze_support() -> None:
     global _has_freeze_support  # noqa: PLW0603  # a fact about the whole process
     if sys.argv[1:] == [WATCHDOG_ARGUMENT]:
         watchdog.main()
-    if sys.argv[1:2] == [SERVER_ARGUMENT]:
-        module = sys.argv[2]
-        del sys.argv[1:]
-        runpy.run_module(module, run_name="__main__", alter_sys=True)
-        sys.exit()
+    packed_server.run_if_requested()
     _has_freeze_support = True
 
 

@@ -400,7 +400,7 @@ class Proposer:
         proposal = await self._propose_change(room, answer, record if has_changed else b"", None)
         if room.match != before.match:  # an existing deadline is renewed when it is due
             self._reschedule()
-        elif record and not self.schema.shows_world:
+        elif record and not self.schema.shows_world and not room.ending:
             HostInternals(self._host).skip_notice(proposal.log_index)
         return proposal
 

@@ -1,4 +1,4 @@
-"""Tracks whether a room is paused or split, and translates the member's events into the player's."""
+"""Tracks whether a room is paused, split or ended, and translates the member's events into the player's."""
 
 from __future__ import annotations
 
@@ -6,6 +6,8 @@ from contextlib import suppress
 from dataclasses import astuple, replace
 from functools import partial
 from typing import NoReturn
+
+import trio
 
 import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
@@ -51,6 +53,8 @@ class Connectivity:
         self.paused: Paused | None = None
         """The event that describes the current pause."""
         self.status = Interruption()
+        self.ending = ""
+        """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
         self._is_prompt_used = False
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
@@ -74,6 +78,31 @@ class Connectivity:
     def split(self) -> tuple[GenerationMet, ...]:
         """The players who have their own copy of the game. Those whose copy is running come first."""
         return self.status.split
+
+    @property
+    def is_resolving_code(self) -> bool:
+        """See `TypedGame.is_resolving`."""
+        return self._search.typed_game.is_resolving
+
+    def set_ending(self, ending: str) -> None:
+        """Replace `ending`."""
+        if ending != self.ending:
+            self.ending = ending
+            self._notifier.notify()
+
+    async def follow_ending(self, member: Member[RoomView]) -> NoReturn:
+        """Keep an ended copy running, so that a player who has missed the end can join it.
+
+        Continuing alone needs no consent here, because the missing players cannot have played on in this history.
+        """
+        while not self.ending and not member.state.room.ending:
+            await member.state.rescheduled.wait()
+        self.set_ending(self.ending or member.state.room.ending)
+        while True:
+            await trio.sleep(PAUSE_POLL_S)
+            if self.ending and self.status.is_quorum_lost:
+                with suppress(failover.FailoverError):
+                    await continue_together(member)
 
     def on_prompt_read(self) -> None:
         """From now on, wake the program whenever its prompt changes. Any thread may call this."""
@@ -127,6 +156,7 @@ class Connectivity:
         self._search.typed_game.on_rejoin_chosen(generation)
         member.rejoin(generation)
         self._has_chosen_rejoin = True
+        self.set_ending("")
 
     async def choose(self, choice: Choice[Reply[None]], member: Member[RoomView]) -> None:
         """Act on a choice from a prompt. No other task runs between the check and the action."""
@@ -206,7 +236,7 @@ class Connectivity:
             self._pause(status.outage, must_repeat=has_new_offer and self._is_prompt_used)
         elif self.paused:
             self.paused = None
-            self._notifier.announce(Resumed())
+            self._announce_pause(Resumed())
         if self._split_event() != split_before:
             self._notifier.announce(self._split_event())
 
@@ -219,7 +249,13 @@ class Connectivity:
             paused = Paused(outage.missing, why_no_countdown=outage.why_no_countdown, advice=outage.advice)
         if must_repeat or self.paused is None or astuple(paused) != astuple(self.paused):
             self.paused = paused
-            self._notifier.announce(paused)
+            self._announce_pause(paused)
+
+    def _announce_pause(self, event: Paused | Resumed) -> None:
+        if self.ending:
+            self._notifier.notify()
+        else:
+            self._notifier.announce(event)
 
     def _split_event(self) -> Split | SplitEnded:
         if not self.split:

@@ -229,6 +229,7 @@ class Link:
     async def _play(self) -> NoReturn:
         view = self._member.state
         arrival_match = view.room.match if self.publisher.latest is None else 0
+        self.connectivity.set_ending(view.room.ending)
         self.inbox.follow(view.events, view.room, self.id, self._stored_index)
         self._publish()
         if self.misfit is None:

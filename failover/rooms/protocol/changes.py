@@ -18,7 +18,7 @@ from failover import MalformedBytes
 from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
 from failover.rooms.protocol.state import DEFAULTS, ROOM, WORLD_FIELDS, RoomState
-from failover.rooms.protocol.versions import FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
+from failover.rooms.protocol.versions import ENDED_VERSION, FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
 from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
@@ -95,6 +95,8 @@ def encode_room(
         # Some member has an older library, and may never return, so play cannot wait for it. It can replicate this
         # room, but must not show or host it. Every release refuses both for a newer version of the game.
         fields |= {"version": needed, "game_version": room.version}
+    if room.ending:
+        fields |= {"version": ENDED_VERSION, "game_version": room.version}
     if agreed < FIELDS_VERSION:
         return encode(released.pack(fields))
     return encode([4, {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}])
@@ -109,7 +111,7 @@ def decode_room_untrusted(encoded: bytes, converter: RoomConverter | Converter =
             fields = DEFAULTS | stored
         case _:
             raise MalformedBytes("a room is malformed")
-    if fields.get("version") in range(FIELDS_VERSION, NEWEST_VERSION + 1):
+    if fields.get("version") in (*range(FIELDS_VERSION, NEWEST_VERSION + 1), ENDED_VERSION):
         fields["version"] = fields.get("game_version")
     room: RoomState = converter.load({name: value for name, value in fields.items() if name in DEFAULTS})
     return room

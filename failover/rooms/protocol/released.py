@@ -78,6 +78,8 @@ FIELDS = (
     # Only a game with a server script sets these, and no older library can read its world.
     Field("server_id", "0.6.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
     Field("server_failure", "0.6.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
+    # A room that has this is encoded with `ENDED_VERSION`, so 0.6.0 refuses it too.
+    Field("ending", "0.7.0", Carrier.EXTRAS, OlderHost.REFUSES, OlderHost.REFUSES),
 )
 """The extras are encoded in this order, so add new rows at the end."""
 

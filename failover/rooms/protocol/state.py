@@ -171,6 +171,8 @@ class RoomState:
     """Identifies the run of a server script that has last loaded the world, unless that has failed."""
     server_failure: str = ""
     """Why the previous run failed, for as long as the players should see that."""
+    ending: str = ""
+    """The text with which a server script has ended the game. No server may start after that."""
 
     @property
     def stage(self) -> int:

@@ -22,6 +22,8 @@ FIELDS_VERSION = GAME_VERSION_MAX + 4
 """The first cluster version in which no field travels as a banned name."""
 NEWEST_VERSION = FIELDS_VERSION
 """Every member announces this, whatever its game needs, so a game that stops needing it can open its rooms."""
+ENDED_VERSION = 65_535
+"""Replaces `Game.version` in the encoding of an ended game, which failover 0.6.0 would otherwise keep serving."""
 OWN_SERVER_SUFFIX = "+hosting"
 """Ends the id of a game with its own server. The rules of a room with the same id must not run on its saves."""
 

@@ -26,7 +26,7 @@ class RoomView:
     changed: Signal
     """Notified after every batch of commands."""
     rescheduled: Signal
-    """Notified only when a match starts or ends, so that other moves do not wake the host's tasks."""
+    """Notified only when a match or the game starts or ends, so that other moves wake no task."""
     events: EventLog
     is_current: bool
     """Whether the members have agreed on protocol 3 or later, so that all commands can be used."""

@@ -199,6 +199,7 @@ class Arrival:
             problem = "is damaged" if isinstance(error, StorageCorrupt) else "is a copy or an old backup"
             raise type(error)(f"{room} {problem}. To join as a new player, delete {path}") from error
         saved.set_hidden(path, False)
+        self._link.connectivity.set_ending(summary.ending)
         # The typed code is not recorded, because its game may yet turn this key away.
         return Opened(member, self._new_slot(path, summary, ticket), was_saved=True, ticket=ticket)
 

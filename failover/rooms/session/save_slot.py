@@ -41,6 +41,7 @@ class SaveSlot:
         summary = self.summary.with_keys(
             *more_keys, codes.key_of(invitation.code), codes.key_of(invitation.ticket)
         )
+        summary = replace(summary, ending=self._link.connectivity.ending)
         if invitation.code:
             summary = replace(summary, code=invitation.code)
         if latest := self._link.publisher.latest:
@@ -59,7 +60,7 @@ class SaveSlot:
         while True:
             latest = link.publisher.latest
             players = latest.room.players if latest else None
-            inputs = link.invitation.code, link.invitation.ticket, players
+            inputs = link.invitation.code, link.invitation.ticket, players, link.connectivity.ending
             if inputs != saved_inputs:
                 saved_inputs = inputs
                 self.update()

@@ -245,6 +245,7 @@ class Session:
         if isinstance(event, failover.Stopped):
             self._stopped_by = event.error
             if isinstance(event.error, Superseded):
+                self.slot.update()  # the summary must not call the next copy ended
                 self._nursery.start_soon(self.link.pause_unless_reopened)
 
     async def _serve(self, member: Member[RoomView]) -> None:
@@ -257,6 +258,7 @@ class Session:
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
             nursery.start_soon(link.connectivity.keep_pause_current)
+            nursery.start_soon(link.connectivity.follow_ending, member)
             nursery.start_soon(continue_when_asked, member)
             nursery.start_soon(Stragglers(member, link.on_stragglers).run)
             nursery.start_soon(self._run_link)

@@ -31,7 +31,7 @@ def test_only_a_failed_game_loop_is_a_crash(monkeypatch, kind, error, is_crash):
         monkeypatch.setattr(module, hook, getattr(module, hook))
     monkeypatch.setattr(crashes, "RETRIEVAL_S", 0)
     reported = []
-    watch = CrashWatch(reported.append)
+    watch = CrashWatch(lambda error, print_traceback: reported.append(error))
     watch.record_connection()
 
     async def save_and_fail(reader):

@@ -125,6 +125,8 @@ KNOW_THE_WORLD = {
         "rooms/saved",
         "hosting/carrier/callers",
         "hosting/script/attachment",
+        "hosting/script/descendants",
+        "hosting/script/listeners",
         "ui/pygame",
         "ui/pyglet",
         "ui/terminal",

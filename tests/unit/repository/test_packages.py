@@ -32,8 +32,8 @@ ORDERS = {
     " handle script_handle opening __init__",
     "failover.hosting.carrier": "packets outbox channel loopback pipe tunnel callers origins client_end ports"
     " server_end __init__",
-    "failover.hosting.script": "messages crashes attachment command containment process server dialer phases"
-    " supervisor __init__",
+    "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command"
+    " containment output process server dialer phases readiness advice ending supervisor __init__",
     "failover.ui": "launcher start_model overlay_model terminal theme layout screen start_view overlay_view pygame"
     " pyglet __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",

@@ -225,7 +225,7 @@ def test_a_new_version_migrates_its_save_once_and_a_faulty_one_leaves_it_unchang
     faulty.expect("WrongVersion: .* from version 1 .* migrate raised KeyError: 'gold'. Correct migrate.")
     assert faulty.finish() == 1
     broken = game.launch("Ada", {"SCRIPT_FAULT": "import"}, version=3)
-    broken.expect("WrongVersion: .* script_server.py exited with status 1 before it called attach")
+    broken.expect("WrongVersion: .* script_server.py crashed with ImportError: no module")
     assert broken.finish() == 1
     for _ in range(2):
         ada = game.start("Ada", version=2)

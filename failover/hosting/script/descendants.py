@@ -1,0 +1,89 @@
+"""In a descendant of the server's process: ends the server if this process tries to serve the game.
+
+A reloader or a worker runs the script again, and serves on its parent's socket. Only the script's own process can
+replicate a save, so the game would seem to work until its first host migration.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+import traceback
+from types import FrameType
+from typing import NoReturn
+
+from failover import UsageError
+from failover.hosting.script import messages
+from failover.hosting.script.listeners import ONE_PROCESS, own_ports
+from failover.hosting.script.reports import log_failed_call, report_failure
+
+IMPORT_POLL_S = 0.005
+PORT_CHECK_S = 1.0
+
+
+def refuse(setting: messages.Setting, method: str) -> NoReturn:
+    """End the server, because a descendant has called a method of `ServerHost`."""
+    problem = f"called host.{method}() in a child process, which cannot reach the game; {ONE_PROCESS}"
+    report_failure(setting, log_failed_call(setting, problem))
+    raise UsageError(f"the server script {problem}")
+
+
+class Descendant:
+    """Guards the stand-in that `attach` returns in a descendant. Create it during that call.
+
+    A `multiprocessing` worker imports the script only to find a function. Its top level, and the threads that this
+    starts, may therefore use the stand-in freely, as long as the worker does not serve the players.
+    """
+
+    def __init__(self, setting: messages.Setting) -> None:
+        self._setting = setting
+        self._importer = threading.get_ident()
+        self._import = _worker_import()
+        self._import_threads: set[threading.Thread] = set()
+        self._port_checked_at = time.monotonic()
+        self._watcher = threading.Thread(target=self._collect_threads, name="failover import", daemon=True)
+        if self._import is not None:
+            self._watcher.start()
+
+    def check(self, method: str) -> None:
+        """Return only if the caller belongs to a worker's import of the script."""
+        if self._is_importing():
+            return
+        if self._import is None or threading.get_ident() == self._importer:
+            refuse(self._setting, method)
+        self._watcher.join()
+        if threading.current_thread() not in self._import_threads or self._has_begun_to_serve():
+            refuse(self._setting, method)
+
+    def _is_importing(self) -> bool:
+        top = sys._current_frames().get(self._importer)
+        return top is not None and any(frame is self._import for frame, _ in traceback.walk_stack(top))
+
+    def _collect_threads(self) -> None:
+        while self._is_importing():
+            time.sleep(IMPORT_POLL_S)
+        self._import_threads = set(threading.enumerate())
+
+    def _has_begun_to_serve(self) -> bool:
+        if time.monotonic() < self._port_checked_at + PORT_CHECK_S:
+            return False
+        self._port_checked_at = time.monotonic()
+        return self._setting.server_port in (own_ports() or ())
+
+
+def is_importing_main() -> bool:
+    """Return whether `multiprocessing` is running the top level of its parent's main script."""
+    return any(frame.f_globals["__name__"] == "__mp_main__" for frame in _imports())
+
+
+def _worker_import() -> FrameType | None:
+    """Return the frame of the outermost module that the caller is importing, if this is a worker."""
+    multiprocessing = sys.modules.get("multiprocessing")
+    is_worker = is_importing_main() or (multiprocessing and multiprocessing.parent_process())
+    return next(reversed(_imports()), None) if is_worker else None
+
+
+def _imports() -> list[FrameType]:
+    frames = [frame for frame, _ in traceback.walk_stack(sys._getframe()) if frame.f_code.co_name == "<module>"]
+    return [each for each in frames if each.f_globals.get("__name__", "__main__") != "__main__"]

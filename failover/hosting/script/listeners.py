@@ -1,0 +1,149 @@
+"""In the server's process: inspects the script's sockets. Connecting to them would look like a player."""
+
+from __future__ import annotations
+
+import gc
+import ipaddress
+import os
+import selectors
+import socket
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+from weakref import WeakSet
+
+import psutil
+
+from failover.hosting.script.crashes import CrashWatch
+from failover.hosting.script.messages import Mistake
+
+LISTEN_POLL_S = 0.003
+ASSUMED_LISTENING_S = 0.2
+"""If the system does not list this process's sockets, the script counts as listening after this long."""
+SCAN_DELAYS_S = (0.5, 1.0, 2.0, 4.0, 8.0, 16.0)
+"""A scan takes milliseconds, and a server opens its sockets early."""
+EPHEMERAL_PORTS = range(32_768, 65_536)
+MAIN_THREAD_POLL_S = 0.5
+UNREAD_POLL_S = 0.04
+UNREAD_POLLS_MAX = 100
+ONE_PROCESS = "turn off the framework's reloader (debug=True or reload=True), and use a single worker"
+
+
+def own_ports() -> set[int] | None:
+    """Return the local ports of this process's sockets, or None if the system does not list them."""
+    try:
+        if sys.platform != "win32":
+            return {each.laddr.port for each in psutil.Process().net_connections() if each.laddr}
+        # Wine reports process 0 for a socket that has transferred no data, and a TCP listener never transfers any.
+        listeners = [each for each in psutil.net_connections() if not each.raddr and each.pid in (0, os.getpid())]
+        return {each.laddr.port for each in listeners if each.laddr}
+    except (OSError, psutil.Error):
+        return None
+
+
+def wait_until_listening(port: int) -> None:
+    """Return as soon as the script has bound a port, because a client's first datagram must not be lost."""
+    began = time.monotonic()
+    while (ports := own_ports()) is not None:
+        if port in ports:
+            return
+        time.sleep(LISTEN_POLL_S + (time.monotonic() - began) / 20)
+    time.sleep(ASSUMED_LISTENING_S)
+
+
+def find_mistakes(port: int) -> Iterator[Mistake]:
+    """Yield what two scans in a row have found. A library may open a listener for a moment, as asyncio does."""
+    previous: set[Mistake] = set()
+    for delay_s in SCAN_DELAYS_S:
+        time.sleep(delay_s)
+        with suppress(OSError, RuntimeError, psutil.Error):
+            found = set(_scan(port))
+            yield from sorted(found & previous)
+            previous = found
+
+
+def _scan(port: int) -> Iterator[Mistake]:
+    script = psutil.Process()
+    for address in _listening_addresses(script, port):
+        if address.port != port:
+            yield Mistake("port", f"listens on port {address.port}, but players can reach only host.address")
+        elif not ipaddress.ip_address(address.ip.removeprefix("::ffff:")).is_loopback:
+            yield Mistake(
+                "interface",
+                f"listens on {address.ip}, so anyone on the network can connect, without encryption; "
+                "use both the IP address and the port of host.address",
+            )
+    if port not in (own_ports() or ()):
+        for child in script.children(recursive=True):
+            if _listening_addresses(child, port):
+                yield Mistake("child", f"listens only in a child process; {ONE_PROCESS}")
+
+
+def _listening_addresses(process: psutil.Process, port: int) -> list[Any]:
+    """A UDP socket that only sends looks like a listener, except for its port."""
+    addresses: list[Any] = []
+    for each in process.net_connections():
+        if each.laddr and not each.raddr:
+            is_chosen = each.laddr.port == port or each.laddr.port not in EPHEMERAL_PORTS
+            if each.status == psutil.CONN_LISTEN or (each.type == socket.SOCK_DGRAM and is_chosen):
+                addresses.append(each.laddr)
+    return addresses
+
+
+def wait_until_abandoned(port: int, threads: CrashWatch) -> bool:
+    """Return True once the main thread has ended, and input is waiting on a socket that no other thread reads.
+
+    Python keeps such a process alive for its other threads. Many servers rely on that, and some leave input unread
+    on purpose, so any sign that another thread uses a socket clears it for good. False means that all are cleared.
+    """
+    while threading.main_thread().is_alive():
+        time.sleep(MAIN_THREAD_POLL_S)
+    sockets = _sockets_on(port)
+    listeners = WeakSet(each for each in sockets if _is_listener(each))
+    first_count = threads.connection_count
+    unread_polls: dict[int, int] = {}
+    while sockets:
+        has_new_connection = threads.connection_count > first_count
+        time.sleep(UNREAD_POLL_S)
+        for sock in list(sockets):
+            earlier_polls = unread_polls.get(id(sock), 0)
+            is_unread = _has_input(sock)
+            polls = unread_polls[id(sock)] = earlier_polls + 1 if is_unread else 0
+            if sock in listeners:
+                is_used = has_new_connection and not is_unread
+            else:
+                is_used = (earlier_polls > 0 and not is_unread) or threads.has_player_threads()
+            if is_used or sock.fileno() < 0:
+                sockets.discard(sock)
+            elif polls >= UNREAD_POLLS_MAX:
+                return True
+            del sock  # a socket that the script drops must close
+    return False
+
+
+def _sockets_on(port: int) -> WeakSet[socket.socket]:
+    """Windows lists a process's sockets without their handles."""
+    found: WeakSet[socket.socket] = WeakSet()
+    for each in gc.get_objects():
+        with suppress(OSError):
+            is_socket = issubclass(type(each), socket.socket)  # `isinstance` would run the code of lazy proxies
+            if is_socket and each.family in (socket.AF_INET, socket.AF_INET6) and each.getsockname()[1] == port:
+                found.add(each)
+    return found
+
+
+def _is_listener(sock: socket.socket) -> bool:
+    with suppress(OSError):
+        sock.getpeername()
+        return False
+    return sock.type == socket.SOCK_STREAM
+
+
+def _has_input(sock: socket.socket) -> bool:
+    with suppress(OSError, ValueError), selectors.DefaultSelector() as selector:  # another thread may close it
+        selector.register(sock, selectors.EVENT_READ)
+        return bool(selector.select(0))
+    return False

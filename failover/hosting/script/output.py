@@ -1,0 +1,79 @@
+"""Gives a script's output a destination, even if the player's process has no terminal.
+
+The player's stream is       The script's output goes to
+a terminal, pipe or file     the same one, which the script inherits
+an object, as in IDLE        that object, through a pipe
+missing, as under pythonw    `FILE_NAME` in the folder of the saved games, through a pipe
+"""
+
+from __future__ import annotations
+
+import codecs
+import io
+import logging
+import os
+import sys
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+
+from failover.logs import player_logger
+from failover.rooms.own_server import rooms_folder
+
+FILE_NAME = "server-output.log"
+FILE_SIZE_MAX = 1_000_000
+"""A larger file replaces the previous one, whose name ends with ".old"."""
+READ_SIZE = 65_536
+PIPE_ENCODING = "utf-8:backslashreplace"
+
+
+@contextmanager
+def open_pipes() -> Iterator[dict[str, int]]:
+    """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit."""
+    with ExitStack() as stack:
+        writers = {}
+        for name in ("stdout", "stderr"):
+            if not _is_inheritable(name):
+                reader, writers[name] = os.pipe()
+                stack.callback(os.close, writers[name])
+                threading.Thread(target=_forward, args=[reader, name], name="failover output", daemon=True).start()
+        yield writers
+
+
+def log_for_author(level: int, message: str) -> None:
+    """Log a message about the script. Without a terminal, it also joins the script's output."""
+    player_logger().log(level, "%s", message, stacklevel=2)
+    if sys.stderr is None and level >= logging.WARNING:
+        _append_to_file(f"{logging.getLevelName(level)}: {message}\n")
+
+
+def _is_inheritable(name: str) -> bool:
+    """IDLE's streams claim to be terminals, but have no descriptor. Wrappers such as colorama's have one."""
+    with suppress(Exception):
+        getattr(sys, f"__{name}__").fileno()
+        getattr(sys, name).fileno()
+        return True
+    return False
+
+
+def _forward(reader: int, name: str) -> None:
+    decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
+    with suppress(OSError), open(reader, "rb", buffering=0) as pipe:
+        while data := pipe.read(READ_SIZE):
+            text = decoder.decode(data)
+            try:
+                stream = getattr(sys, name)
+                stream.write(text)
+                stream.flush()
+            except Exception:  # it is None or closed, or cannot encode the text
+                _append_to_file(text)
+
+
+def _append_to_file(text: str) -> None:
+    path = rooms_folder() / FILE_NAME
+    with suppress(OSError):  # a full disk must not stop the server
+        path.parent.mkdir(parents=True, exist_ok=True)
+        with path.open("a", encoding="utf-8", errors="backslashreplace") as file:
+            file.write(text)
+        if path.stat().st_size > FILE_SIZE_MAX:
+            path.replace(path.with_suffix(".old"))

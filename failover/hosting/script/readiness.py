@@ -1,0 +1,117 @@
+"""Finds out in advance whether this computer could serve: whether its standby starts, and can load the world."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import trio
+
+from failover import WrongVersion
+from failover.hosting.script.command import Command
+from failover.hosting.script.phases import Life, Phase
+from failover.hosting.script.process import ScriptProcess
+from failover.rooms.own_server import Ability, Status
+from failover.util.trio_tools import ki_protected
+from failover.worlds import SavedWorld, WorldCodec, unseal_untrusted
+from failover.worlds.annotated.conversion import Mismatch
+
+CHECK_TIMEOUT_S = 60.0
+CHECK_SHARE = 0.05
+"""The share of its time for which a standby with other classes than the server's may be loading the world."""
+
+
+@ki_protected
+class Readiness:
+    """Outlives the script's processes. Each method takes the latest one."""
+
+    def __init__(self, life: Life, command: Command, codec: WorldCodec) -> None:
+        self.failure = ""
+        """Why the latest process that failed did so."""
+        self.printed_failure = 0
+        """See `Setting.printed_failure`."""
+        self._life = life
+        self._command = command
+        self._codec = codec
+        self._is_in_doubt = False
+        """Whether the script has retired, and no process has reached `attach` since."""
+        self._opened_with: SavedWorld | None = None
+        """The saved world with which the game was opened, without its data."""
+        self._checked: tuple[ScriptProcess, bytes] | None = None
+
+    def on_failure(self, failure: str, digest: int) -> None:
+        """Record a failure, after `Life.on_failure`."""
+        self.failure = failure
+        self.printed_failure = digest
+        self._is_in_doubt |= self._life.phase is Phase.RETIRED
+
+    def status(self, process: ScriptProcess) -> Status | None:
+        """Return the failure to report to the other players, if any."""
+        phase = self._life.phase
+        if phase not in (Phase.RETIRED, Phase.ABSENT, Phase.LAUNCHING):
+            self._is_in_doubt = False
+        if self._is_in_doubt:
+            return Status(Ability.FAILED if self._life.has_given_up else Ability.DOUBTFUL, self.failure)
+        if phase is Phase.STANDBY and process.misfit:
+            problem = process.misfit.partition(". ")[0].partition("; ")[0]  # the rest advises the author
+            return Status(Ability.DOUBTFUL, f"{self._command.name} cannot load the world. {problem}")
+        return None
+
+    def retry_if_edited(self, process: ScriptProcess) -> bool:
+        """Discard a process that has failed if its source has changed since, and return whether that is so."""
+        has_failed = self._life.phase is Phase.RETIRED or process.misfit
+        if not has_failed or self._command.read_stamps() == process.stamps or not self._life.on_edit():
+            return False
+        process.kill()
+        self.printed_failure = 0
+        return True
+
+    async def check_world(self, process: ScriptProcess, world: bytes) -> None:
+        """Update a standby's `misfit`. A class that it lacks can enter the world at any time."""
+        if self._life.phase is not Phase.STANDBY or process.attached is None or (process, world) == self._checked:
+            return
+        self._checked = process, world
+        with suppress(Mismatch):  # the host has yet to seal the world of a game that had no script
+            saved = unseal_untrusted(world)
+            if saved is None or (saved.shape, saved.version) == (process.attached.shape, self._version):
+                process.misfit = ""
+                return
+            began = trio.current_time()
+            await process.check(world, is_from_peer=self.is_from_peer(world))
+            await trio.sleep((trio.current_time() - began) / CHECK_SHARE)
+
+    async def check_saved(self, process: ScriptProcess, saved: SavedWorld) -> None:
+        """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
+        sealed = self._codec.restore(saved).state
+        with suppress(Mismatch):
+            inner = unseal_untrusted(sealed, is_from_peer=saved.is_from_peer)
+            self._opened_with = inner and inner._replace(data=b"")
+        is_older = saved.version < self._version
+        with trio.move_on_after(CHECK_TIMEOUT_S):
+            if is_older:
+                await process.wait_until_attached()
+            if process.attached and not process.is_over:
+                await process.check(sealed, is_from_peer=saved.is_from_peer)
+                if process.misfit:
+                    raise WrongVersion(process.misfit)
+                if not process.is_over:
+                    return
+        if is_older:
+            problem = self.failure or f"{self._command.name} has not done so in {CHECK_TIMEOUT_S:.0f} seconds"
+            raise WrongVersion(
+                f"The server must convert the saved game from version {saved.version}, but {problem}. The saved "
+                "game is unchanged."
+            )
+
+    def is_from_peer(self, world: bytes) -> bool:
+        """Return `SavedWorld.is_from_peer` for a sealed world."""
+        with suppress(Mismatch):  # loading reports this
+            if saved := unseal_untrusted(world):
+                opened = self._opened_with
+                if opened is not None and (opened.shape, opened.version) == (saved.shape, saved.version):
+                    return opened.is_from_peer
+                return saved.version == self._version
+        return False
+
+    @property
+    def _version(self) -> int:
+        return self._codec.model.version
