@@ -73,7 +73,8 @@ def try_(
     A breakpoint in the rules stops the room's clock, and the host keeps its role. To use `breakpoint()`, send the
     debugger's commands to that player, as in `1 p state` and `1 continue`.
 
-    The room is saved in a temporary folder, which is deleted on exit. Unless PROGRAM passes `relay`, `bind` or
+    The room is saved in a temporary folder, which is deleted on exit. The players share the working directory, so
+    a game's own files survive `k`, unlike on separate computers. Unless PROGRAM passes `relay`, `bind` or
     `addresses`, the room uses only loopback, and its code admits no other players. A fixed `port` is ignored.
     To test a late joiner, start the programs yourself.
 

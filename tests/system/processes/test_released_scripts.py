@@ -22,3 +22,24 @@ def test_a_game_passes_from_a_released_host_to_a_current_one_and_back(released):
 
         ben.kill()
         assert cyn.ask("add third") == ["first", "second", "third"]
+
+
+@pytest.mark.usefixtures("relaxed_timing")
+@pytest.mark.parametrize("release", ["d18da787"])
+def test_a_released_member_never_serves_an_ended_game_and_shows_the_end_once_updated(released):
+    old = {"PYTHONPATH": str(released)}
+    with ScriptGame(bind="127.0.0.1") as game:
+        ada, ben = game.start("Ada"), game.start("Ben", old)
+        wait_until_hosting(ada, ben)
+        assert ben.ask("add first") == ["first"]
+        server_count = ben.output.count("started as")
+        ada.connect().send("end Ada wins.")
+        ben.expect("RoomClosed: .* Update the game")
+        ada.expect("RoomClosed: Ada wins.")
+        ada.kill()
+        assert ben.finish() == 0
+        assert ben.output.count("started as") == server_count
+
+        game.launch("Ben", old).expect("WrongVersion: .* Update the game")
+        ada, ben = game.launch("Ada"), game.launch("Ben")
+        ben.expect("RoomClosed: Ada wins.")

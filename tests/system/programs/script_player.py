@@ -40,6 +40,9 @@ def obey(hosting):
                 "host": hosting.host_name,
                 "id": hosting.player_id,
                 "port": hosting.address[1],
+                "next_host": hosting.next_host_name,
+                "is_closed": hosting.is_closed,
+                "prompt": hosting.prompt and hosting.prompt.text,
                 "survives_crash": hosting.survives_crash,
                 "failures_survived": hosting.failures_survived,
             }

@@ -73,6 +73,18 @@ class Session:
             world["words"].append(word)
             host.save(world)
 
+    def end(self, text):
+        """Like a turn-based server, announce the result only once it is committed, and save it afterward."""
+        host.end(text).result()
+        return self.add("ended")
+
+    def end_and_exit(self, text):
+        host.end(text)
+        os._exit(0)
+
+    def flood(self, size):
+        return "x" * int(size)
+
     def echo(self, _):
         while data := self._stream.read1():
             self._connection.sendall(data)

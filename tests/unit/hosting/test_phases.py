@@ -136,6 +136,12 @@ class Computer:
             self.crash()
         return fault
 
+    def edit(self):
+        is_server = self.process is not None and self.process.world is not None
+        if self.life.on_edit():
+            assert not is_server
+            self.process = None
+
     def toggle_pause(self):
         self.is_suspended = not self.is_suspended
 
@@ -171,6 +177,7 @@ EVENTS = (
     "save",
     "crash",
     "step",
+    "edit",
     "toggle_pause",
     "toggle_closing",
     "start_server",
@@ -207,7 +214,7 @@ def test_no_confirmed_move_is_lost_and_play_continues_on_any_computer_that_has_n
     for computer in game.computers:
         computer.is_suspended = False
         computer.is_closing = False
-        has_given_up = computer.life.phase is Phase.RETIRED
+        has_given_up = computer.life.has_given_up
         assert computer.take_over() != has_given_up
         assert computer.life.must_resign(computer.term) == has_given_up
 
@@ -241,6 +248,23 @@ def test_the_histories_reach_every_phase():
             game.play([event])
             seen.update(each.life.phase for each in game.computers)
     assert seen == set(Phase)
+
+
+def test_a_computer_that_has_retired_as_a_standby_tries_once_more_as_the_host_and_again_after_an_edit():
+    ada, _, _ = Game().computers
+    for _ in range(FAILURES_MAX):
+        ada.advance()
+        ada.crash()
+    ada.advance()
+    assert ada.process is None
+
+    ada.win_election()
+    ada.advance()
+    ada.crash()
+    assert ada.life.has_given_up and not ada.take_over()
+
+    ada.edit()
+    assert ada.take_over()
 
 
 def test_a_held_server_continues_unless_another_one_has_loaded_the_world():
