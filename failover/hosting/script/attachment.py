@@ -417,7 +417,7 @@ class _ChildHost(ServerHost):
             case messages.Players():
                 self._players = tuple(Player(*each) for each in message.names.items())
             case messages.Introduce():
-                self._crashes.record_connection()
+                self._crashes.record_connection(message.port)
                 self._by_port[message.port] = Player(message.player_id, message.name)
             case messages.Forget():
                 self._forgotten_ports.add(message.port)

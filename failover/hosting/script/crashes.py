@@ -37,7 +37,8 @@ class CrashWatch:
     """
 
     def __init__(self, on_crash: Callable[[BaseException, Callable[[], object]], None]) -> None:
-        self.connection_count = 0
+        self.late_ports: set[int] = set()
+        """The players' ports that were introduced after the main thread had ended."""
         self._on_crash = on_crash
         self._player_threads: WeakSet[threading.Thread] = WeakSet()
         self._savers: WeakSet[threading.Thread] = WeakSet()
@@ -66,9 +67,10 @@ class CrashWatch:
         if task := _current_task():
             self._player_tasks.add(task)
 
-    def record_connection(self) -> None:
+    def record_connection(self, port: int) -> None:
         """Record that a player is about to connect."""
-        self.connection_count += 1
+        if not threading.main_thread().is_alive():
+            self.late_ports.add(port)
         if self._early_threads is None:
             self._early_threads = WeakSet(threading.enumerate())
 

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 
 import psutil
 
@@ -26,7 +26,7 @@ ASSUMED_LISTENING_S = 0.2
 SCAN_DELAYS_S = (0.5, 1.0, 2.0, 4.0, 8.0, 16.0)
 """A scan takes milliseconds, and a server opens its sockets early."""
 EPHEMERAL_PORTS = range(32_768, 65_536)
-MAIN_THREAD_POLL_S = 0.5
+IDLE_POLL_S = 0.5
 UNREAD_POLL_S = 0.04
 UNREAD_POLLS_MAX = 100
 ONE_PROCESS = "turn off the framework's reloader (debug=True or reload=True), and use a single worker"
@@ -100,32 +100,36 @@ def wait_until_abandoned(port: int, threads: CrashWatch) -> bool:
     on purpose, so any sign that another thread uses a socket clears it for good. False means that all are cleared.
     """
     while threading.main_thread().is_alive():
-        time.sleep(MAIN_THREAD_POLL_S)
+        time.sleep(IDLE_POLL_S)
     sockets = _sockets_on(port)
-    listeners = WeakSet(each for each in sockets if _is_listener(each))
-    first_count = threads.connection_count
-    unread_polls: dict[int, int] = {}
+    unread_polls: WeakKeyDictionary[socket.socket, int] = WeakKeyDictionary()
+
+    def is_abandoned(sock: socket.socket) -> bool:
+        is_unread = _has_input(sock)
+        earlier_polls = unread_polls.pop(sock, 0)
+        if is_unread:
+            unread_polls[sock] = earlier_polls + 1
+        is_overdue = is_unread and earlier_polls >= UNREAD_POLLS_MAX
+        if earlier_polls and not is_unread:
+            is_used = True
+        elif sock.type == socket.SOCK_STREAM and _peer_port(sock) is None:  # a listener
+            is_used = is_overdue and any(_peer_port(each) in threads.late_ports for each in _sockets_on(port))
+        else:
+            is_used = threads.has_player_threads()
+        if is_used:
+            sockets.discard(sock)
+            unread_polls.pop(sock, None)
+        return is_overdue and not is_used
+
     while sockets:
-        has_new_connection = threads.connection_count > first_count
-        time.sleep(UNREAD_POLL_S)
-        for sock in list(sockets):
-            earlier_polls = unread_polls.get(id(sock), 0)
-            is_unread = _has_input(sock)
-            polls = unread_polls[id(sock)] = earlier_polls + 1 if is_unread else 0
-            if sock in listeners:
-                is_used = has_new_connection and not is_unread
-            else:
-                is_used = (earlier_polls > 0 and not is_unread) or threads.has_player_threads()
-            if is_used or sock.fileno() < 0:
-                sockets.discard(sock)
-            elif polls >= UNREAD_POLLS_MAX:
-                return True
-            del sock  # a socket that the script drops must close
+        time.sleep(UNREAD_POLL_S if unread_polls else IDLE_POLL_S)
+        if any(map(is_abandoned, list(sockets))):
+            return True
     return False
 
 
 def _sockets_on(port: int) -> WeakSet[socket.socket]:
-    """Windows lists a process's sockets without their handles."""
+    """Windows lists a process's sockets without their handles. A socket that the script drops must still close."""
     found: WeakSet[socket.socket] = WeakSet()
     for each in gc.get_objects():
         with suppress(OSError):
@@ -135,11 +139,10 @@ def _sockets_on(port: int) -> WeakSet[socket.socket]:
     return found
 
 
-def _is_listener(sock: socket.socket) -> bool:
+def _peer_port(sock: socket.socket) -> int | None:
     with suppress(OSError):
-        sock.getpeername()
-        return False
-    return sock.type == socket.SOCK_STREAM
+        return int(sock.getpeername()[1])
+    return None
 
 
 def _has_input(sock: socket.socket) -> bool:

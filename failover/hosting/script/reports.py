@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import socket
 import sys
+import time
 import traceback
 from contextlib import suppress
 from pathlib import Path
@@ -36,8 +37,7 @@ def report_failure(setting: messages.Setting, failed: messages.Failed) -> None:
     """End the server from a process that has no connection yet. This returns only if the caller is spared."""
     with suppress(OSError), connect(setting) as sock:
         sock.sendall(messages.encode(failed))
-        sock.settimeout(KILL_WAIT_S)
-        sock.recv(1)
+        time.sleep(KILL_WAIT_S)
 
 
 def crash_message(error: BaseException) -> messages.Failed:

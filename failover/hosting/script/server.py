@@ -53,6 +53,8 @@ class Server:
         """The text of `ServerHost.end`, committed or not. From then on, the server outlasts its process."""
         self._is_stopped = False
         self._accepts_saves = True
+        self._is_finishing_save = False
+        """Whether `end_connections` has last waited for a save. The server needs a moment to answer after that."""
         self._link = link
         self._period = period
         self._nursery = nursery
@@ -90,7 +92,9 @@ class Server:
     def end_connections(self) -> None:
         """See `ServerEnd.end_connections`. The server must not save that its players have disconnected."""
         self._accepts_saves = False
-        if self.end is not None:
+        may_be_answering = self._is_finishing_save or self._unconfirmed is not None
+        self._is_finishing_save = self._unconfirmed is not None
+        if self.end is not None and not may_be_answering:
             self.end.end_connections()
 
     def stop(self) -> None:

@@ -176,3 +176,21 @@ def test_the_connections_of_a_silent_player_close_in_the_end(lan, game):
     lan.drop_outgoing(2)
     wait_for(lambda: ada.ask("status")["seats"] == ["Ada", "Ben"])
     wait_for(lambda: ada.ask("status")["players"] == ["Ada", "Ben"])
+
+
+def test_a_host_that_closes_an_ended_game_waits_for_a_player_who_lags(lan, game):
+    ada, ben, cyn = gather(game, lan.namespaces)
+    lagging = cyn.clients.pop()
+    lagging.send("report_winner")
+    assert lagging.receive() == "waiting"
+    lan.drop_incoming(2, [0, 1])
+    ada.ask("end Ada wins.")
+    for player in (ada, ben):
+        player.clients[-1].wait_until_closed()
+        player.stdin.close()
+    lan.drop_incoming(2, [])
+    assert lagging.receive() == "Ada wins."
+    lagging.wait_until_closed()
+    lagging.close()
+    cyn.expect("RoomClosed: Ada wins.")
+    assert "Paused" not in cyn.output

@@ -7,6 +7,7 @@ import pytest
 
 from tests.support import readme
 from tests.support.waiting import wait_for
+from tests.system.support.inline_script import ATTACH, SERVE, write_script
 from tests.system.support.program import Program
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
@@ -21,6 +22,50 @@ def die_once(gold):
     if gold == 3 and not marker.exists():
         marker.touch()
         os._exit(1)
+"""
+TURNS = """
+import socket
+from dataclasses import dataclass
+
+import failover.hosting
+
+
+@dataclass
+class World:
+    turn: int = 0
+    winner: str | None = None
+
+
+def play_turn(world):
+    world.turn += 1
+    if world.turn == 3:
+        world.winner = "Turn 3"
+
+
+def end(text):
+    host.save(world).result()
+    die_once(world.turn)
+    return type(host).end(host, text)
+
+
+host = failover.hosting.attach(state_types=[World])
+host.end = end
+new_game = World
+listener = socket.create_server(host.address)
+if not Path(__file__).with_name("died").exists():
+    connections = [listener.accept() for _ in range(2)]
+"""
+FORKING_CLIENT = """
+import multiprocessing, os, socket, sys
+from failover.hosting import share_hosting
+
+with share_hosting("org.example.script", server=sys.argv[1], bind="127.0.0.1") as hosting:
+    connection = socket.create_connection(hosting.address)
+    connection.sendall(b"\\n")
+    server_pid = int(connection.recv(100))
+    with multiprocessing.get_context("fork").Pool(1):
+        os.kill(server_pid, 9)
+        print("received", connection.recv(100), flush=True)
 """
 
 
@@ -43,6 +88,7 @@ def test_no_gold_is_lost_or_repeated_when_the_host_is_killed(tmp_path):
         gold = gold_of(game, name)
         assert gold == list(range(1, len(gold) + 1))
     assert "Traceback" not in game.output
+    assert "server.py" not in game.output, "the sample must cause no warning"
 
 
 @pytest.mark.parametrize(
@@ -66,3 +112,34 @@ def test_a_move_counts_once_if_the_server_dies_before_it_answers(tmp_path, fatal
     for name in ("Ada", "Ben"):
         gold = gold_of(game, name)
         assert gold == list(range(1, len(gold) + 1))
+
+
+def test_try_warns_of_a_server_that_never_saves_and_of_an_edit(tmp_path):
+    readme.write_script_game(tmp_path)
+    server = tmp_path / "server.py"
+    server.write_text(re.sub(r"reply = host.save\(world\)|reply.result\(\)", "pass", server.read_text()))
+    with Program(sys.executable, "-m", "failover", "try", "--players", "2", "client.py", cwd=tmp_path) as game:
+        game.expect("Gold: 1")
+        readme.write_script_game(tmp_path)
+        game.expect("server.py has changed.* press e")
+        game.expect(r"without calling host.save\(world\).* share one folder")
+        game.type("q")
+        game.finish()
+    assert game.output.count("has changed") == game.output.count("host.save") == 1
+
+
+def test_the_guides_ending_closes_the_readmes_client_even_if_the_first_server_dies_before_it(tmp_path):
+    readme.write_script_game(tmp_path)
+    (sample,) = readme.blocks("docs/hosting/server-script.md")
+    (tmp_path / "server.py").write_text(DIE_ONCE + TURNS + sample)
+    with Program(sys.executable, "-m", "failover", "try", "--players", "2", "client.py", cwd=tmp_path) as game:
+        for name in ("Ada", "Ben"):
+            game.expect(rf"(?s){name} \| Turn 3 wins\.\n.*{name} exited with status 0")
+    assert (tmp_path / "died").exists()
+    assert game.output.count("Turn 3 wins.") == 2
+
+
+def test_a_client_that_forks_sees_its_connection_close(tmp_path):
+    script = write_script(tmp_path, ATTACH, SERVE)
+    with Program(sys.executable, "-c", FORKING_CLIENT, script) as client:
+        client.expect("received b''")

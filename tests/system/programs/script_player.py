@@ -41,6 +41,7 @@ def obey(hosting):
                 "id": hosting.player_id,
                 "port": hosting.address[1],
                 "next_host": hosting.next_host_name,
+                "has_votes": hosting._room.survives_crash,
                 "is_closed": hosting.is_closed,
                 "prompt": hosting.prompt and hosting.prompt.text,
                 "survives_crash": hosting.survives_crash,

@@ -76,7 +76,13 @@ class Session:
     def end(self, text):
         """Like a turn-based server, announce the result only once it is committed, and save it afterward."""
         host.end(text).result()
+        for connection in audience:
+            connection.sendall(json.dumps(text).encode() + b"\n")
         return self.add("ended")
+
+    def report_winner(self, _):
+        audience.append(self._connection)
+        return "waiting"
 
     def end_and_exit(self, text):
         host.end(text)
@@ -143,6 +149,7 @@ if __name__ == "__main__":
     world = host.load() or {"words": [], "seats": {}}
     lock = threading.Lock()
     doomed = set()
+    audience = []
     ticking = threading.Event()
     threading.Thread(target=tick).start()
     ticking.wait()

@@ -32,7 +32,7 @@ def test_only_a_failed_game_loop_is_a_crash(monkeypatch, kind, error, is_crash):
     monkeypatch.setattr(crashes, "RETRIEVAL_S", 0)
     reported = []
     watch = CrashWatch(lambda error, print_traceback: reported.append(error))
-    watch.record_connection()
+    watch.record_connection(40_000)
 
     async def save_and_fail(reader):
         if kind == "handler":

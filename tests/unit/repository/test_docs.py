@@ -46,7 +46,10 @@ SAMPLES = {
         "rooms/updating": 1,
     },
     "system/processes/test_room_physics.py": {"rooms/libraries": 2},  # the first runs in ui/test_room_sprites.py
-    "system/processes/test_script_guide.py": {"../README": 3},  # the last: portable/test_readme_programs.py
+    "system/processes/test_script_guide.py": {
+        "../README": 3,  # the last: portable/test_readme_programs.py
+        "hosting/server-script": 1,
+    },
     "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},
 }
 """Maps each test file to the pages whose programs it runs, with the number of programs on each page."""

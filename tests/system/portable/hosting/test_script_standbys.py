@@ -1,0 +1,94 @@
+"""The players learn in advance that a computer cannot run the server script."""
+
+from __future__ import annotations
+
+import os
+import signal
+
+import pytest
+
+from tests.support.waiting import wait_for
+from tests.system.support.inline_script import ATTACH, SERVE, write_script
+from tests.system.support.script_game import ScriptGame, wait_until_hosting
+
+WITH_SWORD = """
+class Sword:
+    pass
+
+host = attach(state_types=[Sword])
+world = (host.load() or [[]])[0]
+save = host.save
+host.save = lambda words: save([words, Sword() if "sword" in words else None])
+"""
+WITHOUT_SWORD = WITH_SWORD.replace("Sword", "Dagger")
+
+
+@pytest.fixture
+def game(relaxed_timing):
+    with ScriptGame(bind="127.0.0.1") as game:
+        yield game
+
+
+def outlook(player):
+    status = player.status()
+    return status["survives_crash"], status["next_host"], status["prompt"]
+
+
+def test_a_syntax_error_is_reported_to_everyone_until_it_is_corrected(game, tmp_path):
+    ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, SERVE))
+    pid = ada.ask("")
+    ben = game.start("Ben", server=write_script(tmp_path / "Ben", ATTACH, "if True\n"))
+    for player in (ada, ben):
+        notice = player.expect(r"prompt: (Ben's computer cannot take over .* SyntaxError: .*server.py, line .*\.)")
+        assert outlook(player) == (False, "", notice[1])
+    ada.type("hand_over Ben")
+    wait_for(lambda: ada.output.count("MoveRejected: Ben's computer cannot take over") == 2)
+    assert ben.output.count('server.py", line') == 1
+
+    write_script(tmp_path / "Ada", ATTACH, "# edited\n", SERVE)
+    write_script(tmp_path / "Ben", ATTACH, SERVE)
+    wait_for(lambda: outlook(ada) == outlook(ben) == (True, "Ben", None))
+    assert ben.ask("first") == ["first"]
+    assert ben.ask("") == pid
+    ada.kill()
+    assert ben.ask("second") == ["first", "second"]
+
+
+def test_an_outdated_script_is_noticed_once_the_world_needs_the_new_one(game, tmp_path):
+    current = write_script(tmp_path / "current", WITH_SWORD, SERVE)
+    outdated = write_script(tmp_path / "outdated", WITHOUT_SWORD, SERVE)
+    ada = game.start("Ada", server=current)
+    ben = game.start("Ben", server=outdated)
+    wait_until_hosting(ada, ben)
+    ben.ask("shield")
+    assert outlook(ada) == (True, "Ben", None)
+
+    ben.ask("sword")
+    ada.expect("prompt: Ben's computer cannot take over .* cannot load the world.*Sword")
+    assert outlook(ada)[:2] == (False, "")
+    cyn = game.start("Cyn", server=current)
+    wait_for(lambda: outlook(ada)[:2] == (True, "Cyn"))
+    ada.kill()
+    assert cyn.ask("helmet") == ["shield", "sword", "helmet"]
+
+
+@pytest.mark.parametrize("loss", ["crash", pytest.param("failing server", marks=pytest.mark.long)])
+def test_a_computer_whose_standby_has_failed_is_tried_if_no_other_can_serve(game, tmp_path, loss):
+    package = tmp_path / "installed"
+    broken = tmp_path / "broken"
+    crash_if_broken = f"assert not os.path.exists({str(broken)!r})\n"
+    ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, crash_if_broken, SERVE))
+    ben = game.start("Ben", server=write_script(tmp_path / "Ben", f"os.stat({str(package)!r})\n", ATTACH, SERVE))
+    ada.expect("prompt: Ben's computer cannot take over .* FileNotFoundError")
+    wait_for(lambda: ada.status()["has_votes"] and ben.status()["has_votes"])
+    assert ben.ask("first") == ["first"]
+
+    package.touch()
+    if loss == "crash":
+        ada.kill()
+    else:
+        broken.touch()
+        os.kill(ben.ask(""), signal.SIGTERM)
+    ben.clients.pop().wait_until_closed()
+    assert ben.ask("second") == ["first", "second"]
+    assert ben.status()["host"] == "Ben"
