@@ -18,7 +18,8 @@ from failover.hosting.script.server import Server
 from failover.node.member_internals import MemberInternals
 from failover.rooms.own_server import Ability, ServerLink
 
-LAST_MESSAGES_S = 1.0
+LAST_MESSAGES_S = 1.0 + STEP_S
+"""The first step can come at once."""
 LAGGING_S = 5.0
 """How long a client's last data may take after that, and how long closing waits for the other players."""
 SILENT_S = 2.0

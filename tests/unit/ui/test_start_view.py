@@ -167,6 +167,20 @@ def test_a_kick_during_the_wait_for_a_server_ends_the_wait():
     assert game.close.called
 
 
+def test_an_ended_game_shows_its_text_and_stays_open_for_the_others_until_the_player_goes_back():
+    window = Window(saved=["Cyn"])
+    window.has_server = True
+    prompt = Prompt("Ada wins.", (), None, is_urgent=True)
+    game = Mock(Hosting, _room=Mock(is_closed=False), prompt=prompt, has_ended=True)
+    window.click("saved 0")
+    window.opening.set_result(game)
+    assert window.draw() is None
+    assert text_of(window.view) == "The game has ended Ada wins. Back"
+    assert not game.close.called
+    window.model.cancel()
+    assert game.close.called
+
+
 def test_any_saved_game_opens_with_one_click_even_without_a_name():
     window = Window(saved=["Cyn", "W" * 64, "Eve"])
     assert "Ada with Ben, Cyn" in text_of(window.view)
