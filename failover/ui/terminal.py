@@ -164,9 +164,9 @@ class Overlay:
     def _print_changes(self, events: Sequence[object] = ()) -> None:
         with self._lock:
             state = self._state = self._model.state(with_players=False)
-            if not state.is_closed:
+            if not state.is_closed and not state.has_ended:
                 self._print_if_new("code", _describe_code(state))
-            self._print_notices(state.host_name)
+            self._print_notices("" if state.has_ended else state.host_name)
             for event in events:
                 if event in (PhaseChanged("playing"), Resumed()):  # in a window, the dialog disappears instead
                     _write(str(event))

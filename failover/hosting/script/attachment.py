@@ -437,6 +437,8 @@ class _ChildHost(ServerHost):
     def _watch_listener(self) -> None:
         listeners.wait_until_listening(self._port)
         self._send(messages.Listening(self._port))
+        for mistake in listeners.find_exposure(self._port):
+            self._send(mistake)
         if listeners.wait_until_abandoned(self._port, self._crashes):
             self._report(messages.Failed("has ended its main thread, and no other thread answers the players"))
 

@@ -40,7 +40,7 @@ def own_ports() -> set[int] | None:
         # Wine reports process 0 for a socket that has transferred no data, and a TCP listener never transfers any.
         listeners = [each for each in psutil.net_connections() if not each.raddr and each.pid in (0, os.getpid())]
         return {each.laddr.port for each in listeners if each.laddr}
-    except (OSError, psutil.Error):
+    except (OSError, RuntimeError, psutil.Error):  # Windows can fail while the table changes
         return None
 
 
@@ -54,19 +54,27 @@ def wait_until_listening(port: int) -> None:
     time.sleep(ASSUMED_LISTENING_S)
 
 
+def find_exposure(port: int) -> list[Mistake]:
+    """Check the new listener at once, because some servers close it when the game is full."""
+    return [each for each in _scan(port) if each.kind == "interface"]
+
+
 def find_mistakes(port: int) -> Iterator[Mistake]:
     """Yield what two scans in a row have found. A library may open a listener for a moment, as asyncio does."""
     previous: set[Mistake] = set()
     for delay_s in SCAN_DELAYS_S:
         time.sleep(delay_s)
-        with suppress(OSError, RuntimeError, psutil.Error):
-            found = set(_scan(port))
-            yield from sorted(found & previous)
-            previous = found
+        found = set(_scan(port))
+        yield from sorted(found & previous)
+        previous = found
 
 
 def _scan(port: int) -> Iterator[Mistake]:
-    script = psutil.Process()
+    try:
+        script = psutil.Process()
+        children = [] if port in (own_ports() or ()) else script.children(recursive=True)
+    except (OSError, psutil.Error):
+        return
     for address in _listening_addresses(script, port):
         if address.port != port:
             yield Mistake("port", f"listens on port {address.port}, but players can reach only host.address")
@@ -76,16 +84,18 @@ def _scan(port: int) -> Iterator[Mistake]:
                 f"listens on {address.ip}, so anyone on the network can connect, without encryption; "
                 "use both the IP address and the port of host.address",
             )
-    if port not in (own_ports() or ()):
-        for child in script.children(recursive=True):
-            if _listening_addresses(child, port):
-                yield Mistake("child", f"listens only in a child process; {ONE_PROCESS}")
+    if any(_listening_addresses(each, port) for each in children):
+        yield Mistake("child", f"listens only in a child process; {ONE_PROCESS}")
 
 
 def _listening_addresses(process: psutil.Process, port: int) -> list[Any]:
     """A UDP socket that only sends looks like a listener, except for its port."""
+    try:
+        connections = process.net_connections()
+    except (OSError, RuntimeError, psutil.Error):
+        return []
     addresses: list[Any] = []
-    for each in process.net_connections():
+    for each in connections:
         if each.laddr and not each.raddr:
             is_chosen = each.laddr.port == port or each.laddr.port not in EPHEMERAL_PORTS
             if each.status == psutil.CONN_LISTEN or (each.type == socket.SOCK_DGRAM and is_chosen):

@@ -135,8 +135,12 @@ def test_the_guides_ending_closes_the_readmes_client_even_if_the_first_server_di
     with Program(sys.executable, "-m", "failover", "try", "--players", "2", "client.py", cwd=tmp_path) as game:
         for name in ("Ada", "Ben"):
             game.expect(rf"(?s){name} \| Turn 3 wins\.\n.*{name} exited with status 0")
+        since = len(game.output)
+        game.type("r")
+        wait_for(lambda: game.output.count("exited with status 0") == 4, lambda: game.output)
     assert (tmp_path / "died").exists()
-    assert game.output.count("Turn 3 wins.") == 2
+    assert game.output.count("Turn 3 wins.") == 4
+    assert "is the host" not in game.output[since:]
 
 
 def test_a_client_that_forks_sees_its_connection_close(tmp_path):
