@@ -127,6 +127,7 @@ KNOW_THE_WORLD = {
         "hosting/script/attachment",
         "hosting/script/descendants",
         "hosting/script/listeners",
+        "hosting/script/reports",
         "ui/pygame",
         "ui/pyglet",
         "ui/terminal",
