@@ -1,4 +1,4 @@
-"""The Windows builds of the sidecar and Hexhold, built and run under Wine."""
+"""The Windows builds of the sidecar and Hexhold, and a game without a console, under Wine."""
 
 from __future__ import annotations
 
@@ -7,9 +7,11 @@ import shutil
 import subprocess
 import tempfile
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 
+from tests.support import readme
 from tests.support.waiting import wait_for
 from tests.system.shipping.__main__ import WINDOWS
 from tests.system.shipping.games import Engines, run, survive_each_host
@@ -64,3 +66,29 @@ def test_hexhold_plays_without_a_console(display, tmp_path):
     subprocess.run((*start, *solo), check=True, **options)
     wait_for(lambda: "Hexhold" in display.run("wmctrl", "-l"), "the window")
     wait_for(lambda: report.exists() and b'"answer"' in report.read_bytes(), "a move")
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("display")
+def test_a_server_script_that_prints_plays_from_pythonw(tmp_path):
+    readme.write_script_game(tmp_path)
+    confirmation = "            reply.result()"
+    assert readme.SCRIPT_SERVER.count(confirmation) == 1
+    # The ANSI code page lacks this character.
+    server = readme.SCRIPT_SERVER.replace(confirmation, f'            print("金", gold)\n{confirmation}')
+    (tmp_path / "server.py").write_text(server, encoding="utf-8")
+    client_log = tmp_path / "client.log"
+    client_log.touch()
+    rooms = tmp_path / "rooms"
+
+    wine, *command = WINDOWS.command("pythonw", Path(__file__).with_name("windowless_player.py"))
+    environment = WINDOWS.environment | {"FAILOVER_ROOMS": windows_path(rooms)}
+    subprocess.run((wine, "start", *command), cwd=tmp_path, env=environment, stdin=subprocess.DEVNULL, check=True)
+
+    def read_client_log():
+        return client_log.read_text(encoding="utf-8")
+
+    wait_for(lambda: "Gold: 3\n" in read_client_log(), lambda: f"gold:\n{read_client_log()}")
+    assert read_client_log().startswith("Streams: None None None\n")
+    assert "server has stopped" not in read_client_log()
+    assert "金 3" in (rooms / "server-output.log").read_text(encoding="utf-8").splitlines()
