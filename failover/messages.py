@@ -316,6 +316,13 @@ class LineageWithLogEnds(LineageWithMoves):
 
 
 @immutable
+class GenerationEnded:
+    """Precedes a `Lineage` or an `InquiryAnswer` if the application has ended the game in the sender's branch."""
+
+    generation: Generation
+
+
+@immutable
 class Inquiry:
     """Asks for the sender's standing in the recipient's generation, over a joiner's connection."""
 
@@ -443,7 +450,7 @@ class Waiting:
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
-    | {Inquiry, InquiryAnswer, Waiting}
+    | {Inquiry, InquiryAnswer, Waiting, GenerationEnded}
 )
 
 ONE_WAY_KINDS: frozenset[type] = frozenset(
@@ -456,6 +463,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         ShortCodeState,
         DiskFailing,
         Waiting,
+        GenerationEnded,
     }
 )
 """Routine messages that get no reply. The silence after one of them is no sign of a broken path."""
@@ -491,5 +499,6 @@ WIRE = Codec(
         89: Inquiry,
         90: InquiryAnswer,
         91: Waiting,
+        92: GenerationEnded,
     }
 )

@@ -53,13 +53,13 @@ class ScriptHosting(Hosting):
     @property
     def next_host_name(self) -> str:
         """See `Hosting`."""
-        name = super().next_host_name
-        if not name or not self._supervisor.unable:
-            return name
-        names = self._able_names()
+        if not self._supervisor.unable or not self.host_name:
+            return super().next_host_name
         hosts = {each.player_id for each in self._room.computers if each.is_host}
+        names = {key: name for key, name in self._able_names().items() if key not in hosts}
         voters = map(fingerprint, MemberInternals(self._role.link.member).next_hosts())
-        return next((names[each] for each in voters if each in names and each not in hosts), "")
+        # A voter that cannot serve passes the role on to a learner that can.
+        return next((names[each] for each in (*voters, *names) if each in names), "")
 
     def load(self) -> NoReturn:
         """Raise UsageError."""

@@ -18,6 +18,7 @@ from failover.messages import (
     DigestReport,
     DiskFailing,
     Farewell,
+    GenerationEnded,
     Inquiry,
     InquiryAnswer,
     Introduction,
@@ -257,6 +258,8 @@ class Dispatcher:
                 parts.meetings.on_lineage(sender, message)
             case Waiting() if parts.meetings.is_relative(sender):
                 parts.continuation.on_report(sender, message)
+            case GenerationEnded() if is_asked or parts.meetings.is_relative(sender):
+                parts.meetings.on_ended(sender, message.generation)
             case Inquiry():
                 parts.standings.on_inquiry(sender, message)
                 parts.search.on_inquiry(sender)

@@ -79,6 +79,14 @@ class MemberInternals:
         """Add a person who is not a member to `GenerationMet.kicked`, for forks before the entry at `index`."""
         self._parts.meetings.kicks.record(LogIndex(index), name)
 
+    def mark_ended(self, has_ended: bool) -> None:
+        """Set `GenerationMeetings.has_ended`."""
+        self._parts.meetings.has_ended = has_ended
+
+    def has_ended(self, generation: bytes | None) -> bool:
+        """Return whether a peer has reported that the game has ended in another generation."""
+        return generation in self._parts.meetings.ended_generations.values()
+
     def relay_status(self) -> RelayStatus | None:
         """See `Status.relay`."""
         return self._parts.relay.status()

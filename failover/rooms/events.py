@@ -221,7 +221,7 @@ class Resumed:
 
 
 @dataclass(frozen=True)
-class Split:
+class Split(_Rewordable):
     """Other players have their own copy of this game, and neither side can join the other without losing moves.
 
     This can follow `Room.continue_alone` or `Game.continue_after_s`, and either copy may be paused. The copies are
@@ -236,6 +236,8 @@ class Split:
     """False if the player has entered the other game's code, but nothing proves that it continues this game."""
 
     def __str__(self) -> str:
+        if self._text:
+            return self._text
         if not self.is_verified:
             return describe_unverified(self.others[0])
         if not self.can_rejoin:

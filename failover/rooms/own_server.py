@@ -145,7 +145,12 @@ class ServerLink:
     def is_rejoin_offered(self) -> bool:
         """Whether the game is split, the other copy is running, and the player has not chosen to keep this one."""
         status = self._link.connectivity.status
-        return status.can_rejoin and not status.is_kept
+        return status.can_rejoin and not status.is_kept and not status.has_other_ended
+
+    @property
+    def is_rejoining(self) -> bool:
+        """Whether the player has given up this member's copy, which still has its `ending`."""
+        return self._link.connectivity.is_rejoining
 
     @property
     def is_resolving_code(self) -> bool:

@@ -38,7 +38,9 @@ class Advice:
 
     def on_given_up(self) -> None:
         """See `Life.has_given_up`."""
-        verdict = f"after {FAILURES_MAX} failures, this computer will not run it again until it is edited"
+        verdict = f"after {FAILURES_MAX} failures, this computer will not run it again"
+        if self._command.path is not None:
+            verdict += " until it is edited"
         self._warn("given up", f"{self._name} keeps failing; {verdict}")
 
     def on_edit(self) -> None:
@@ -48,7 +50,8 @@ class Advice:
     def review(self, server: Server, world: bytes | None) -> None:
         """Warn about a running server. Call this in every step."""
         for mistake in server.process.mistakes.values():
-            self._warn(mistake.kind, f"{self._name} {mistake.text}")
+            if mistake.kind != "child":  # a helper may simply be faster, so this only explains a timeout
+                self._warn(mistake.kind, f"{self._name} {mistake.text}")
         if server.end is not None and (self._unsaved_s or server.end.has_had_players):
             self._unsaved_s += STEP_S
         if self._unsaved_s >= UNSAVED_S and world == NO_WORLD and not server.has_saved:

@@ -22,7 +22,13 @@ from failover.hosting.carrier.loopback import bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
 from failover.hosting.script import listeners, messages, reports
 from failover.hosting.script.crashes import CrashWatch
-from failover.hosting.script.descendants import Descendant, is_importing_main, refuse
+from failover.hosting.script.descendants import (
+    Descendant,
+    find_parent_setting,
+    is_importing_main,
+    is_shutting_down,
+    refuse,
+)
 from failover.hosting.world import Keeper, Migrate, check_world_arguments
 from failover.logs import player_logger
 from failover.rooms import Reply
@@ -73,7 +79,7 @@ def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None
         if is_importing_main() and messages.VARIABLE in os.environ:  # this worker was started above `attach`
             os.environ[messages.DESCENDANT_VARIABLE] = os.environ.pop(messages.VARIABLE)
         own_setting = os.environ.pop(messages.VARIABLE, "")
-        parent_setting = "" if own_setting else os.environ.get(messages.DESCENDANT_VARIABLE, "")
+        parent_setting = "" if own_setting else find_parent_setting()
         if not parent_setting:
             _attached_from[os.getpid()] = place
     if own_setting:
@@ -181,7 +187,7 @@ class ServerHost(ABC):
 
         The reply completes once the end is committed, so that no other server starts. This one can still save and
         send for a second, or exit. Each player then gets `text` as the prompt, and `Hosting.is_closed` follows.
-        If the host fails first, the next server continues from the last save, and must call `end` again.
+        If another server takes over first, it continues from the last save, and must call `end` again.
 
         Args:
             text: One paragraph of up to 1,000 characters, such as "Ada wins." Only the first call's text counts.
@@ -322,7 +328,7 @@ class _ChildHost(ServerHost):
         return os.getpid() != self._pid
 
     def _check_process(self, method: str) -> None:
-        if self._is_forked:
+        if self._is_forked and not is_shutting_down():
             refuse(self._setting, method)
 
     def _on_saved(self) -> None:
@@ -439,8 +445,9 @@ class _ChildHost(ServerHost):
         self._send(messages.Listening(self._port))
         for mistake in listeners.find_exposure(self._port):
             self._send(mistake)
-        if listeners.wait_until_abandoned(self._port, self._crashes):
-            self._report(messages.Failed("has ended its main thread, and no other thread answers the players"))
+        for message in listeners.watch_abandoned_sockets(self._port, self._crashes):
+            self._flush()
+            self._send(message)
 
     def _report_mistakes(self) -> None:
         for mistake in listeners.find_mistakes(self._port):

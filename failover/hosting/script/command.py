@@ -30,13 +30,17 @@ class Command:
     """The script's source, unless the game is packaged."""
 
     def read_stamps(self) -> Stamps:
-        """Return what changes when the script is edited, or a module beside it."""
-        stamps = {}
+        """Return what changes when the script or a module beside it is edited, or a package is installed."""
+        if self.path is None:
+            return {}
+        paths = {self.path, *(Path(each) for each in sys.path if str(each).endswith("-packages"))}
         with suppress(OSError):
-            for path in {self.path, *self.path.parent.glob("*.py")} if self.path else ():
-                with suppress(OSError):  # an editor is replacing the file
-                    status = path.stat()
-                    stamps[path] = status.st_mtime_ns, status.st_size
+            paths.update(self.path.parent.glob("*.py"))
+        stamps = {}
+        for path in paths:
+            with suppress(OSError):  # an editor is replacing the file
+                status = path.stat()
+                stamps[path] = status.st_mtime_ns, status.st_size
         return stamps
 
 

@@ -6,12 +6,17 @@ replicate a save, so the game would seem to work until its first host migration.
 
 from __future__ import annotations
 
+import os
+import signal
 import sys
 import threading
 import time
 import traceback
+from contextlib import suppress
 from types import FrameType
 from typing import NoReturn
+
+import psutil
 
 from failover import UsageError
 from failover.hosting.script import messages
@@ -20,6 +25,27 @@ from failover.hosting.script.reports import log_failed_call, report_failure
 
 IMPORT_POLL_S = 0.005
 PORT_CHECK_S = 1.0
+
+
+def find_parent_setting() -> str:
+    """Return the `Setting` of the server from which this process descends, or "" if there is none."""
+    if setting := os.environ.get(messages.DESCENDANT_VARIABLE):
+        return setting
+    with suppress(OSError, psutil.Error):  # the script may have replaced this process's environment
+        for parent in psutil.Process().parents():
+            environment = parent.environ()  # Linux returns the one with which the process was started
+            if setting := environment.get(messages.DESCENDANT_VARIABLE) or environment.get(messages.VARIABLE):
+                return setting
+    return ""
+
+
+def is_shutting_down() -> bool:
+    """Return whether the caller is an exit hook or a signal handler, which a child has from the script too."""
+    if threading.current_thread() is not threading.main_thread():
+        return False
+    handlers = {getattr(signal.getsignal(each), "__code__", None) for each in (signal.SIGINT, signal.SIGTERM)}
+    is_in_handler = any(frame.f_code in handlers for frame, _ in traceback.walk_stack(sys._getframe()))
+    return is_in_handler or not threading.main_thread().is_alive()
 
 
 def refuse(setting: messages.Setting, method: str) -> NoReturn:
@@ -47,14 +73,20 @@ class Descendant:
             self._watcher.start()
 
     def check(self, method: str) -> None:
-        """Return only if the caller belongs to a worker's import of the script."""
-        if self._is_importing():
+        """Return only if the caller stems from a worker's import of the script, or is shutting down."""
+        if self._is_importing() or is_shutting_down():
             return
         if self._import is None or threading.get_ident() == self._importer:
             refuse(self._setting, method)
         self._watcher.join()
-        if threading.current_thread() not in self._import_threads or self._has_begun_to_serve():
+        if not self._import_threads:
             refuse(self._setting, method)
+        # Any later thread may stem from those, as a timer's does. Listing the sockets is too slow for every tick.
+        is_ticking = threading.current_thread() in self._import_threads
+        if not is_ticking or time.monotonic() >= self._port_checked_at + PORT_CHECK_S:
+            self._port_checked_at = time.monotonic()
+            if self._setting.server_port in (own_ports() or ()):
+                refuse(self._setting, method)
 
     def _is_importing(self) -> bool:
         top = sys._current_frames().get(self._importer)
@@ -63,13 +95,8 @@ class Descendant:
     def _collect_threads(self) -> None:
         while self._is_importing():
             time.sleep(IMPORT_POLL_S)
-        self._import_threads = set(threading.enumerate())
-
-    def _has_begun_to_serve(self) -> bool:
-        if time.monotonic() < self._port_checked_at + PORT_CHECK_S:
-            return False
-        self._port_checked_at = time.monotonic()
-        return self._setting.server_port in (own_ports() or ())
+        threads = set(threading.enumerate()) - {threading.main_thread()}
+        self._import_threads = {each for each in threads if not each.name.startswith("failover ")}
 
 
 def is_importing_main() -> bool:

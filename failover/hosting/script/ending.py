@@ -58,7 +58,7 @@ class Ending:
     def update(self, link: ServerLink, client: ClientEnd) -> None:
         """Recompute the public attributes."""
         before = self.text, self.may_rejoin, self.is_final
-        if not link.ending:
+        if not link.ending or link.is_rejoining:
             self.text = ""
             self._was_playing = client.tunnel is not None and not client.tunnel.is_closed
         elif not self._is_receiving(link, client):
@@ -80,8 +80,9 @@ class Ending:
 
     def has_lagging_players(self, link: ServerLink) -> bool:
         """Return whether another player may still need this member, for the end or for the host's majority."""
-        others = self._awaited - self._informed - {link.member.id}
-        return not self._ended_s or not all(map(MemberInternals(link.member).has_exited, others))
+        gone = {each.id for each in link.member.members if not each.is_connected}
+        # Those whom continuing alone has left behind are not members, but are about to rejoin.
+        return not self._ended_s or bool(self._awaited - self._informed - gone - {link.member.id})
 
     def _is_receiving(self, link: ServerLink, client: ClientEnd) -> bool:
         tunnel = client.tunnel

@@ -18,13 +18,13 @@ from weakref import WeakKeyDictionary, WeakSet
 import psutil
 
 from failover.hosting.script.crashes import CrashWatch
-from failover.hosting.script.messages import Mistake
+from failover.hosting.script.messages import Failed, Mistake
 
 LISTEN_POLL_S = 0.003
 ASSUMED_LISTENING_S = 0.2
 """If the system does not list this process's sockets, the script counts as listening after this long."""
-SCAN_DELAYS_S = (0.5, 1.0, 2.0, 4.0, 8.0, 16.0)
-"""A scan takes milliseconds, and a server opens its sockets early."""
+SCAN_DELAYS_S = (0.5, 1.0, 1.5, 2.0, 2.0, 2.0, 10.0, 19.0)
+"""A scan takes milliseconds, and a server opens its sockets early. One precedes each timeout for listening."""
 EPHEMERAL_PORTS = range(32_768, 65_536)
 IDLE_POLL_S = 0.5
 UNREAD_POLL_S = 0.04
@@ -60,12 +60,12 @@ def find_exposure(port: int) -> list[Mistake]:
 
 
 def find_mistakes(port: int) -> Iterator[Mistake]:
-    """Yield what two scans in a row have found. A library may open a listener for a moment, as asyncio does."""
+    """Yield the mistakes. A listener must appear in two scans, because asyncio may open one for a moment."""
     previous: set[Mistake] = set()
     for delay_s in SCAN_DELAYS_S:
         time.sleep(delay_s)
         found = set(_scan(port))
-        yield from sorted(found & previous)
+        yield from sorted(each for each in found if each in previous or each.kind == "child")
         previous = found
 
 
@@ -103,11 +103,12 @@ def _listening_addresses(process: psutil.Process, port: int) -> list[Any]:
     return addresses
 
 
-def wait_until_abandoned(port: int, threads: CrashWatch) -> bool:
-    """Return True once the main thread has ended, and input is waiting on a socket that no other thread reads.
+def watch_abandoned_sockets(port: int, threads: CrashWatch) -> Iterator[Mistake | Failed]:
+    """Once the main thread has ended, report input that is waiting on a socket that no other thread reads.
 
     Python keeps such a process alive for its other threads. Many servers rely on that, and some leave input unread
-    on purpose, so any sign that another thread uses a socket clears it for good. False means that all are cleared.
+    on purpose, so any sign that another thread uses a socket clears it for good. An abandoned listener is only
+    closed, which shows a waiting player why, and replaces the server once its other players have gone.
     """
     while threading.main_thread().is_alive():
         time.sleep(IDLE_POLL_S)
@@ -122,20 +123,27 @@ def wait_until_abandoned(port: int, threads: CrashWatch) -> bool:
         is_overdue = is_unread and earlier_polls >= UNREAD_POLLS_MAX
         if earlier_polls and not is_unread:
             is_used = True
-        elif sock.type == socket.SOCK_STREAM and _peer_port(sock) is None:  # a listener
+        elif _is_listener(sock):
             is_used = is_overdue and any(_peer_port(each) in threads.late_ports for each in _sockets_on(port))
         else:
             is_used = threads.has_player_threads()
-        if is_used:
+        if is_used or is_overdue:
             sockets.discard(sock)
             unread_polls.pop(sock, None)
         return is_overdue and not is_used
 
     while sockets:
         time.sleep(UNREAD_POLL_S if unread_polls else IDLE_POLL_S)
-        if any(map(is_abandoned, list(sockets))):
-            return True
-    return False
+        for sock in [each for each in list(sockets) if is_abandoned(each)]:
+            if _is_listener(sock):
+                sock.close()
+                yield Mistake("main", "has ended its main thread, and no other thread accepts connections")
+            else:
+                yield Failed("has ended its main thread, and no other thread answers the players")
+
+
+def _is_listener(sock: socket.socket) -> bool:
+    return sock.type == socket.SOCK_STREAM and _peer_port(sock) is None
 
 
 def _sockets_on(port: int) -> WeakSet[socket.socket]:

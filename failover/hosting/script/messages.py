@@ -124,7 +124,7 @@ class End(NamedTuple):
 class Mistake(NamedTuple):
     """A warning for the author. `text` completes a sentence that starts with the script's name."""
 
-    kind: Literal["interface", "port", "child"]
+    kind: Literal["interface", "port", "child", "main"]
     text: str
 
 

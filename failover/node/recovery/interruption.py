@@ -22,6 +22,7 @@ LABELS: dict[ChoiceName, str] = {
 REJOIN_LOSS = "You give up all moves made in this copy since the split."
 """It has no count, because the copy may keep running while the player decides."""
 UNVERIFIED_LOSS = "You give up this whole copy for a game that may be unrelated."
+OTHER_ENDED = "That game has ended."
 ONLY_COPY = "; the game that it had before rejoining is saved in "
 """Separates the reason for a refusal to continue alone from the path of the archive."""
 
@@ -85,6 +86,8 @@ class Interruption:
     """Whether the player has chosen to keep this copy of a split game. Set it with `dataclasses.replace`."""
     episode: int = 0
     """Increases when a quorum loss begins or ends, or either copy is replaced. That voids all earlier choices."""
+    has_other_ended: bool = False
+    """Whether a server script has ended the first copy in `split`. Set it with `dataclasses.replace`."""
 
     @property
     def is_paused(self) -> bool:
@@ -123,6 +126,8 @@ class Interruption:
             sentences.append(f"The game has split: {', '.join(self.others)} continued separately.")
         elif self.split:
             sentences.append(describe_paused_copy(self.others))
+        if self.split and self.has_other_ended:
+            sentences.append(OTHER_ENDED)
         if self.is_paused:
             sentences.append(str(self.outage))
         return " ".join(sentences)
@@ -139,6 +144,8 @@ class Interruption:
             offers["keep"] = ""
         if self.can_rejoin and not self.outage.is_disk_failing:
             offers["rejoin"] = _describe_rejoin(self.split[0])
+            if self.has_other_ended:
+                offers["rejoin"] += " You can then only see how that game ended."
         return offers
 
     def prompt(self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:

@@ -13,7 +13,7 @@ import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import GameSearch, search_of
-from failover.node.recovery.interruption import ONLY_COPY
+from failover.node.recovery.interruption import ONLY_COPY, OTHER_ENDED
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
@@ -23,6 +23,8 @@ from failover.util.signals import Poller, Signal
 
 PAUSE_POLL_S = 0.25
 ENDING_S = 2.0
+LAST_MESSAGES_S = 7.0
+"""How long after the end the server's last messages may be in flight. Continuing alone would cut them off."""
 SEARCH_S = 15.0
 """How long the search for the running game may take before the pause gives advice."""
 TRY_CURRENT_CODE = "If others are still playing, reopen the game on this computer with the code that they see."
@@ -61,6 +63,7 @@ class Connectivity:
         self._has_chosen_rejoin = False
         """Whether the player has called `rejoin`, until the member has been reopened."""
         self._search: GameSearch
+        self._internals: MemberInternals | None = None
         self._status_changed = Signal()
         """The member's signal. It also wakes `keep_pause_current` after an event has changed `status`."""
         self._searched_s = 0.0
@@ -84,10 +87,17 @@ class Connectivity:
         """See `TypedGame.is_resolving`."""
         return self._search.typed_game.is_resolving
 
+    @property
+    def is_rejoining(self) -> bool:
+        """Whether the player has chosen to give up this copy, and the member has yet to be reopened."""
+        return self._has_chosen_rejoin
+
     def set_ending(self, ending: str) -> None:
         """Replace `ending`."""
         if ending != self.ending:
             self.ending = ending
+            if self._internals is not None:
+                self._internals.mark_ended(bool(ending))
             self._notifier.notify()
 
     async def follow_ending(self, member: Member[RoomView]) -> NoReturn:
@@ -97,7 +107,9 @@ class Connectivity:
         """
         while not self.ending and not member.state.room.ending:
             await member.state.rescheduled.wait()
-        self.set_ending(self.ending or member.state.room.ending)
+        if not self.ending:
+            self.set_ending(member.state.room.ending)
+            await trio.sleep(LAST_MESSAGES_S)
         while True:
             await trio.sleep(PAUSE_POLL_S)
             if self.ending and self.status.is_quorum_lost:
@@ -113,7 +125,9 @@ class Connectivity:
         if self.status.outage.problem == REJOINING:  # the new member's events end the pause or explain it
             self.status = replace(self.status, outage=Outage(self._last_met))
         self._search = search_of(member)
-        self._status_changed = MemberInternals(member).status_changed
+        self._internals = MemberInternals(member)
+        self._internals.mark_ended(bool(self.ending))
+        self._status_changed = self._internals.status_changed
         failure = self._search.rejoin_failure
         if failure is not None and (self._has_chosen_rejoin or failure.refusal):
             reason = f"The other game did not admit you, so you are still in this one. {failure.refusal}"
@@ -221,6 +235,8 @@ class Connectivity:
             self._notifier.announce(MoveRejected("rejoin", f"{_describe_obstacle(obstacle)}."))
 
     def _set_status(self, status: Interruption) -> None:
+        if self._internals is not None:
+            status = replace(status, has_other_ended=self._internals.has_ended(status.other_generation))
         if not _is_searching(status):
             self._searched_s = 0.0
             if not (status.is_quorum_lost and _names_whom_to_ask(status.outage)):
@@ -237,7 +253,7 @@ class Connectivity:
         elif self.paused:
             self.paused = None
             self._announce_pause(Resumed())
-        if self._split_event() != split_before:
+        if self._split_event() != split_before or (self.split and status.has_other_ended > before.has_other_ended):
             self._notifier.announce(self._split_event())
 
     def _pause(self, outage: Outage, *, must_repeat: bool) -> None:
@@ -261,7 +277,10 @@ class Connectivity:
         if not self.split:
             return SplitEnded()
         others = tuple(each.name for each in self.split)
-        return Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
+        event = Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
+        if self.status.has_other_ended:
+            return event._reword(f"The game has split: {', '.join(others)} continued separately. {OTHER_ENDED}")
+        return event
 
 
 async def continue_together(member: Member[RoomView]) -> None:

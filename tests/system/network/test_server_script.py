@@ -21,7 +21,7 @@ NAMES = ("Ada", "Ben", "Cyn")
 
 
 @pytest.fixture
-def game(relaxed_timing):
+def game():
     with ScriptGame() as game:
         yield game
 

@@ -6,7 +6,6 @@ from tests.support.paths import ROOT
 from tests.system.support.script_game import ScriptGame, exchange_datagram, wait_until_hosting
 
 
-@pytest.mark.usefixtures("relaxed_timing")
 @pytest.mark.parametrize("release", ["440f0a6a"])
 def test_a_game_passes_from_a_released_host_to_a_current_one_and_back(released):
     libraries = {"Ada": released, "Ben": ROOT, "Cyn": released}
@@ -24,7 +23,6 @@ def test_a_game_passes_from_a_released_host_to_a_current_one_and_back(released):
         assert cyn.ask("add third") == ["first", "second", "third"]
 
 
-@pytest.mark.usefixtures("relaxed_timing")
 @pytest.mark.parametrize("release", ["d18da787"])
 def test_a_released_member_never_serves_an_ended_game_and_shows_the_end_once_updated(released):
     old = {"PYTHONPATH": str(released)}

@@ -144,3 +144,4 @@ def test_a_server_that_runs_its_script_again_confirms_nothing_and_the_players_se
         return f"{mistake.prompt!r} in every prompt:\n{outputs}"
 
     wait_for(is_explained, describe)
+    assert not any("UsageError: the server script" in client.player.output for client in clients)

@@ -58,7 +58,7 @@ class Player(Program):
         self.new_socket = new_socket
         self.clients = []
         options = {"name": name, "server": "script_server.py", **options}
-        environment = os.environ | {"PYTHONPATH": str(ROOT), **environment}
+        environment = {"PYTHONPATH": str(ROOT)} | os.environ | environment  # keeps any instrumentation
         command = *prefix, sys.executable, PROGRAMS / "script_player.py", json.dumps(options)
         super().__init__(*command, env=environment)
 

@@ -13,7 +13,14 @@ from typing import NoReturn
 from failover.errors import Refused, UsageError
 from failover.events import GenerationMet
 from failover.ids import Generation, LogEnd, LogIndex, MemberId, mutable
-from failover.messages import DEPARTURES_MAX, LINEAGE_MAX, Lineage, LineageWithLogEnds, LineageWithMoves
+from failover.messages import (
+    DEPARTURES_MAX,
+    LINEAGE_MAX,
+    GenerationEnded,
+    Lineage,
+    LineageWithLogEnds,
+    LineageWithMoves,
+)
 from failover.net.peers import Peers
 from failover.node.bootstrap.rejoin import NOTE_REFUSED_BY
 from failover.node.membership.peer_directory import PeerDirectory
@@ -68,6 +75,10 @@ class GenerationMeetings:
     ) -> None:
         self.kicks = Kicks(context)
         self.typed_game = typed_game
+        self.has_ended = False
+        """Whether the application has ended the game here. This only informs the players of other generations."""
+        self.ended_generations: dict[MemberId, Generation] = {}
+        """The latest generation that each peer has reported as ended."""
         self._context, self._directory, self._generations = context, directory, generations
         self._loop, self._engine, self._replica = context.loop, context.loop.engine, context.replica
         self._histories = Histories(context, generations)
@@ -161,6 +172,18 @@ class GenerationMeetings:
             known.theirs, known.heard_at = lineage, now
             known.is_joining = False
         self.review()
+
+    def on_ended(self, sender: MemberId, generation: Generation) -> None:
+        """Record a peer's `GenerationEnded`."""
+        if self.ended_generations.get(sender) != generation:
+            self.ended_generations[sender] = generation
+            self._context.lifecycle.notify_status()
+
+    def report_end(self, member: MemberId) -> None:
+        """Send `GenerationEnded` to a peer, if that applies."""
+        if self.has_ended and self.is_settled:
+            message = GenerationEnded(self._engine.generation)
+            self._loop.with_peers(lambda peers, now: peers.send_to_joiner(member, message, now))
 
     def on_rejoin_request(self, sender: MemberId) -> None:
         """Record that a peer is giving up its generation for this one."""
@@ -287,6 +310,7 @@ class GenerationMeetings:
         self, member: MemberId, theirs: Lineage | None = None, has_played: bool | None = None, matched: int = 0
     ) -> None:
         """Send this member's lineage in each form, from the newest down to the one that the peer has used."""
+        self.report_end(member)
         own = self.own_lineage(member, theirs.line[0].generation if theirs else None)
         forms = (
             replace(own, has_played=has_played, matched=LogIndex(matched)),

@@ -58,6 +58,7 @@ class Standings:
         )
         while answer.lineage is not None and len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:
             answer = replace(answer, lineage=replace(answer.lineage, line=answer.lineage.line[:-1]))
+        self._meetings.report_end(sender)
         self._context.loop.with_peers(lambda peers, now: peers.send_to_joiner(sender, answer, now))
         if info is not None and sender in info.members and inquiry.generation == info.generation:
             self._joiners.accept(sender, info)

@@ -121,10 +121,17 @@ def test_listeners_that_guests_cannot_use_or_strangers_can_are_named_once(start,
 
 
 @pytest.mark.long
-def test_a_server_that_listens_elsewhere_is_told_where(start):
-    (port,) = free_ports(1)
-    ada = start(ATTACH, f"serve(socket.create_server(('127.0.0.1', {port})))\n")
-    ada.expect(f"prompt: .* did not listen on host.address within 10 seconds; it listens on port {port}")
+@pytest.mark.parametrize(("is_in_child", "cause"), [(False, r"on port \d+"), (True, "only in a child process")])
+def test_a_server_that_listens_elsewhere_is_told_where(start, is_in_child, cause):
+    script = f"""
+        if {is_in_child} and "child" not in sys.argv:
+            subprocess.run([sys.executable, __file__, "child"])
+        time.sleep({4 * is_in_child})  # as if it were loading a framework
+        serve(socket.create_server(("127.0.0.1", 0)))
+    """
+    start(ATTACH, script).expect(
+        f"prompt: .* did not listen on host.address within 10 seconds; it listens {cause}"
+    )
 
 
 def test_player_at_explains_that_a_connection_has_closed_long_ago(start):

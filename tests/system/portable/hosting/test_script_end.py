@@ -83,7 +83,6 @@ def test_the_end_outlives_the_script_and_a_player_who_has_missed_it_learns_it_fr
     newcomer.expect("NotAdmitted: .*This game has ended")
 
 
-@pytest.mark.long
 def test_an_end_closes_only_its_own_copy_of_a_split_game_whose_player_can_still_join_the_other(game):
     ada, ben = game.start("Ada"), game.start("Ben")
     wait_until_hosting(ada, ben)
@@ -102,11 +101,12 @@ def test_an_end_closes_only_its_own_copy_of_a_split_game_whose_player_can_still_
     assert ben.ask("add Ben") == ["shared", "Ben"]
     ada = game.start("Ada")
     ada.expect("prompt: Ada wins. The game has split")
-    ben.expect("prompt: The game has split")
+    ben.expect("prompt: The game has split: Ada continued separately. That game has ended.")
     assert ben.ask("add more") == ["shared", "Ben", "more"]
 
     ada.type("choose rejoin")
     ada.expect("MovesDiscarded")
     assert ada.ask("add Ada") == ["shared", "Ben", "more", "Ada"]
+    assert "RoomClosed" not in ada.output
     assert ada.finish() == 0
     assert game.start("Ada").ask("add again")[-1] == "again"

@@ -7,6 +7,7 @@ import os
 import pytest
 
 from tests.support.tiers import long
+from tests.support.waiting import wait_for
 from tests.system.support.inline_script import ATTACH, SERVE, line_of, write_script
 from tests.system.support.script_game import ScriptGame
 
@@ -26,7 +27,8 @@ def test_a_copy_of_the_script_that_tries_to_serve_ends_the_server(start, tmp_pat
         if "child" in sys.argv:
             host.{call}
             print("returned")
-        subprocess.run([sys.executable, __file__, "child"])
+        environment = {{name: value for name, value in os.environ.items() if "FAILOVER_SERVER" not in name}}
+        subprocess.run([sys.executable, __file__, "child"], env=environment if {"end" in call} else None)
     """
     ada = start(ATTACH, child)
     ada.expect(REFUSED.format(call.partition("(")[0]))
@@ -81,6 +83,49 @@ def test_a_worker_may_import_the_script_but_its_tasks_may_not_save(start, method
     ada.expect(REFUSED.format("save"))
 
 
+@pytest.mark.parametrize("method", ["spawn", pytest.param("fork", marks=needs_fork)])
+def test_a_child_may_run_the_scripts_timers_exit_hooks_and_signal_handlers(start, method):
+    script = f"""
+        import atexit, signal
+        saves = threading.Semaphore(0)
+
+        def autosave():
+            host.save(world)
+            saves.release()
+            timer = threading.Timer(0.05, autosave)
+            timer.daemon = True
+            timer.start()
+
+        def on_signal(number, frame):
+            host.save(world)
+
+        def work():
+            while saves.acquire(blocking=False):
+                pass
+            for _ in range(3 if {method == "spawn"} else 0):
+                saves.acquire()
+            signal.raise_signal(signal.SIGTERM)
+
+        atexit.register(lambda: host.save(world))
+        signal.signal(signal.SIGTERM, on_signal)
+        if {method == "spawn"}:
+            autosave()
+            if __name__ == "__main__":
+                child = multiprocessing.get_context("spawn").Process(target=work)
+                child.start()
+                child.join()
+        elif (pid := os.fork()) == 0:
+            sys.exit(work())
+        else:
+            os.waitpid(pid, 0)
+        if __name__ == "__main__":
+            serve(socket.create_server(host.address))
+    """
+    ada = start(ATTACH, script)
+    assert ada.ask("first") == ["first"]
+    assert "child process" not in ada.output
+
+
 def test_a_second_import_of_the_script_gets_advice_that_fits(start):
     start(ATTACH, "import server\n").expect(r"prompt: .* imported a second time.* uvicorn.run\(app\)")
 
@@ -115,7 +160,7 @@ def test_a_forked_child_that_exits_does_not_send_the_save_that_it_has_inherited(
     assert start(ATTACH, script, SERVE).ask("next") == ["latest", "next"]
 
 
-def test_a_server_is_replaced_if_its_main_thread_has_abandoned_the_listener(start):
+def test_a_listener_that_the_main_thread_has_abandoned_leaves_nobody_waiting_and_disturbs_nobody(start):
     script = """
         listener = socket.create_server(host.address)
         if not world:
@@ -125,9 +170,13 @@ def test_a_server_is_replaced_if_its_main_thread_has_abandoned_the_listener(star
     """
     ada = start(ATTACH, script)
     assert ada.ask("first") == ["first"]
-    ada.connect()
-    assert ada.ask("second") == ["first", "second"]
-    ada.expect("prompt: .*server.py has ended its main thread")
+    seated = ada.clients[-1]
+    wait_for(lambda: ada.connect().wait_until_closed() or "is not accepting connections" in ada.output)
+    ada.expect("server.py has ended its main thread")
+    assert seated.ask("second") == ["first", "second"]
+    ada.clients.remove(seated)
+    seated.close()
+    assert ada.ask("third") == ["first", "second", "third"]
 
 
 @pytest.mark.long

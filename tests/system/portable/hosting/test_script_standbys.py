@@ -92,3 +92,15 @@ def test_a_computer_whose_standby_has_failed_is_tried_if_no_other_can_serve(game
     ben.clients.pop().wait_until_closed()
     assert ben.ask("second") == ["first", "second"]
     assert ben.status()["host"] == "Ben"
+
+
+@pytest.mark.long
+def test_installing_the_missing_package_clears_the_notice(game, tmp_path):
+    packages = tmp_path / "site-packages"
+    packages.mkdir()
+    ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, SERVE))
+    environment = {"PYTHONPATH": os.pathsep.join([os.environ["PYTHONPATH"], str(packages)])}
+    game.start("Ben", environment, server=write_script(tmp_path / "Ben", "import physics\n", ATTACH, SERVE))
+    ada.expect("prompt: Ben's computer cannot take over .* No module named 'physics'")
+    (packages / "physics.py").touch()
+    wait_for(lambda: outlook(ada) == (True, "Ben", None))
