@@ -91,5 +91,5 @@ class Ending:
         if self._ended_s < LAST_MESSAGES_S:
             return True
         is_silent = isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= SILENT_S
-        has_lost_host = is_silent and MemberInternals(link.member).latest_leader != tunnel.peer
+        has_lost_host = is_silent and MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
         return bool(tunnel.pipes) and not has_lost_host
