@@ -89,7 +89,7 @@ def test_a_computer_whose_standby_has_failed_is_tried_if_no_other_can_serve(game
     else:
         broken.touch()
         os.kill(ben.ask(""), signal.SIGTERM)
-    ben.clients.pop().wait_until_closed()
+    ben.clients[-1].wait_until_closed()
     assert ben.ask("second") == ["first", "second"]
     assert ben.status()["host"] == "Ben"
 
