@@ -6,6 +6,7 @@ import json
 import subprocess
 import sys
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -36,7 +37,7 @@ def carried(field, encoded):
 def treatment(field, encoded, result):
     before = carried(field, encoded)
     assert before is not None, f"give {field.name} a value in with_later_fields"
-    if result.get("refusal") == MUST_UPDATE:
+    if result.get("refusal") in (MUST_UPDATE, MUST_UPDATE.replace("65004", "65535")):
         return OlderHost.REFUSES
     after = carried(field, bytes.fromhex(result["room"]))
     if after is None:
@@ -54,11 +55,14 @@ def test_a_released_host_treats_each_field_as_the_table_states(released, column,
     room = with_later_fields(driver.room)
     ordinary = encode_room(room)
     locked = encode_room(room, needed=FIELDS_VERSION)
-    command = [sys.executable, "-m", released_host.__name__, ordinary.hex(), locked.hex()]
-    hosted, refused = json.loads(subprocess.check_output(command, cwd=released))
+    ended = encode_room(replace(room, ending="Ada wins."))
+    command = [sys.executable, "-m", released_host.__name__, ordinary.hex(), locked.hex(), ended.hex()]
+    hosted, refused, refused_end = json.loads(subprocess.check_output(command, cwd=released))
     for field in FIELDS:
         if field.name == "game_version":
             assert treatment(field, locked, refused) is getattr(field, column)
+        elif field.name == "ending":
+            assert treatment(field, ended, refused_end) is getattr(field, column)
         else:
             assert treatment(field, ordinary, hosted) is getattr(field, column), field
 
