@@ -354,7 +354,7 @@ class Gossip(Game[list[int]]):
 
 @pytest.mark.parametrize(
     "seeds",
-    [range(4, 5), *long(range(3, 5), *(range(n, n + 20) for n in range(5, 200, 20)))],
+    [range(5, 6), *long(range(3, 5), *(range(n, n + 20) for n in range(5, 200, 20)))],
     ids=str,
 )
 def test_each_player_gets_each_of_their_events_once_and_in_order(seeds):

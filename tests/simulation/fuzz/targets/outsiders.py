@@ -125,7 +125,9 @@ def guest_seeds() -> list[bytes]:
     tour = b"".join(
         bytes([to, kind]) + bytes([0, 1, 1, 1, 0, 0, 0, 0]) for to in range(2) for kind in range(len(GUEST_WORDS))
     )
-    return [bytes([quorum]) + tour for quorum in range(2)]
+    # The kinds consume different numbers of bytes, so the tour need not reach one that members must drop.
+    forbidden = bytes([0, 0, GUEST_WORDS.index(JoinPending)]) + bytes(8)
+    return [forbidden, *(bytes([quorum]) + tour for quorum in range(2))]
 
 
 # A removed member.
