@@ -6,7 +6,6 @@ builds no backlog. The queue's owner calls `take` at `due_at`, commits the save,
 
 from __future__ import annotations
 
-import itertools
 import math
 import threading
 from collections.abc import Callable, Sequence
@@ -14,7 +13,7 @@ from concurrent.futures import Future
 from contextlib import ExitStack
 from functools import partial
 from typing import NamedTuple
-from weakref import WeakValueDictionary
+from weakref import ref
 
 from failover import NotHost, OutcomeUnknown, UsageError
 from failover.rooms import Reply
@@ -205,8 +204,8 @@ class _Batch:
     """
 
     def __init__(self) -> None:
-        self.numbers = itertools.count()
-        self.replies: WeakValueDictionary[int, Reply[None]] = WeakValueDictionary()
+        self.replies: dict[ref[Reply[None]], None] = {}
+        """An ordered weak set. Those of `weakref` remove an entry with Python code, which would lose a Ctrl+C."""
         self.with_callbacks: list[Reply[None]] = []
         self.on_commit: list[Callable[[], None]] = []
         self.is_scheduled = False
@@ -220,7 +219,7 @@ class _SaveReply(Reply[None]):
         super().__init__(worker=queue.callbacks)
         self._queue = queue
         self._batch = batch
-        batch.replies[next(batch.numbers)] = self
+        batch.replies[ref(self, batch.replies.pop)] = None
 
     def done(self) -> bool:
         """See `Future`."""
@@ -246,7 +245,7 @@ class _SaveReply(Reply[None]):
 
 def _take_replies(batches: Sequence[_Batch]) -> list[Reply[None]]:
     """Return the replies that the program can still observe, in order. No more may be added."""
-    replies = [reply for batch in batches for reply in batch.replies.values()]
+    replies = [reply for batch in batches for each in list(batch.replies) if (reply := each()) is not None]
     for batch in batches:
         batch.with_callbacks.clear()
     return replies

@@ -14,6 +14,7 @@ from typing import Any, NoReturn, Protocol, TypeVar
 import cbor2
 
 from failover import MalformedBytes, UsageError
+from failover.util import interruptible
 
 T = TypeVar("T")
 
@@ -176,7 +177,8 @@ class _Plain:
         """Decode CBOR, rejecting all tags."""
         stream = io.BytesIO(data)
         try:
-            value = cbor2.load(
+            value = interruptible.call(
+                cbor2.load,
                 stream,
                 tag_hook=_refuse,
                 semantic_decoders=REFUSED_TAGS,
@@ -214,7 +216,7 @@ def round_trip(value: Any, *, is_canonical: bool = False) -> tuple[bytes, Any]:
             but `PLAIN` refuses to decode them.
     """
     try:
-        data = cbor2.dumps(value, canonical=is_canonical, default=_refuse)
+        data = interruptible.call(cbor2.dumps, value, canonical=is_canonical, default=_refuse)
         return data, PLAIN.decode(data)
     except MalformedBytes as error:
         raise UsageError(f"this cannot be stored: {error}") from None

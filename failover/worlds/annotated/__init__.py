@@ -10,7 +10,6 @@ Nothing here knows about rooms, players or the network. `Converter` is the entry
     census.py          refuses a value that is far too large, before it is converted
     adapting.py        reads data that was stored under an earlier annotation
     mismatches.py      finds all the fields that do not match
-    interruptible.py   calls the CBOR encoder without losing a Ctrl+C
     conversion.py      Converter, and the CBOR encoding
     layout_search.py   recovers the layout of a room that holds only its digest
 """

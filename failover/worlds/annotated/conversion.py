@@ -24,7 +24,7 @@ import cbor2
 
 from failover import MalformedBytes
 from failover.machines.coding import REFUSED_TAGS
-from failover.worlds.annotated import interruptible
+from failover.util import interruptible
 from failover.worlds.annotated.adapting import Adapter
 from failover.worlds.annotated.bulk import bulk_converter, has_slots
 from failover.worlds.annotated.census import take_census

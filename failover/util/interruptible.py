@@ -3,6 +3,7 @@
 For each tag, named tuple and simple value, cbor2 6.4 makes an `isinstance` check that runs Python code, and so may
 run a signal handler. It passes any exception from that check to `sys.unraisablehook`, and continues. An
 unannotated tuple is stored as a tag, so a game that publishes one in every frame would sometimes ignore Ctrl+C.
+If the signal arrives in a file's method or in a hook, cbor2 raises an error of its own, with that as the cause.
 """
 
 from __future__ import annotations
@@ -15,10 +16,10 @@ from typing import Any, TypeVar
 T = TypeVar("T")
 
 
-def call(encoder: Callable[..., T], *args: Any) -> T:
-    """Call a function of cbor2, and raise any `KeyboardInterrupt` or `SystemExit` that it has swallowed."""
+def call(function: Callable[..., T], *args: Any, **options: Any) -> T:
+    """Call a function of cbor2, and raise any `KeyboardInterrupt` or `SystemExit` that it has hidden."""
     if threading.get_ident() != threading.main_thread().ident:  # signal handlers run only in the main thread
-        return encoder(*args)
+        return function(*args, **options)
     interrupts: list[BaseException] = []
     previous_hook = sys.unraisablehook
 
@@ -30,8 +31,12 @@ def call(encoder: Callable[..., T], *args: Any) -> T:
 
     try:
         sys.unraisablehook = keep_interrupt
-        return encoder(*args)
+        return function(*args, **options)
+    except Exception as error:
+        if isinstance(error.__cause__, KeyboardInterrupt | SystemExit):
+            interrupts.append(error.__cause__)
+        raise
     finally:
         sys.unraisablehook = previous_hook
         if interrupts:
-            raise interrupts[0]
+            raise interrupts[0] from None
