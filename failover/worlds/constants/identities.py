@@ -6,7 +6,8 @@ then unchanged contents, and then an edit in place. It refuses the state if thos
 
 That search is for a program that was edited. Two computers that run the same game can have other contents too,
 such as positions in pixels, and one's third square may well resemble the other's fourth. A peer's names are
-therefore taken as they are, unless something other than changed contents contradicts them.
+therefore taken as they are, unless something other than changed contents contradicts them. If an entry's labels
+have moved, only identical contents identify it.
 """
 
 from __future__ import annotations
@@ -209,8 +210,18 @@ class Resolver:
         for spelling in (f":{answer}", answer):
             if spelling in self._catalog.named:
                 return self._catalog.named[spelling]
-        if self._is_from_peer and (found := self._follow_peer(name, saved)):
+        found = self._follow_peer(name, saved) if self._is_from_peer else None
+        if found is None:
+            found = self._follow_edit(name, saved)
+        if len(found) == 1:
             return found[0]
+        raise Mismatch(
+            f"holds the constant that was {_short(name)!r:.80} when it was stored, but that was removed, or its "
+            "names, position and contents now point to different constants; to state which one it is, add "
+            f"{{{answer!r:.160}: the_constant}} at the end of state_types"
+        )
+
+    def _follow_edit(self, name: str, saved: Identity) -> list[Any]:
         named = self._follow_names(saved.names, saved)
         candidates = _distinct(named)
         if len(candidates) > 1:
@@ -219,39 +230,33 @@ class Resolver:
             found = self._check_named(saved, candidates[0], has_lost_names=len(named) < len(saved.names))
         else:
             found = self._follow_contents(saved)
-        if len(found) == 1:
-            return found[0]
-        if not candidates and not saved.indexes:
+        if len(found) != 1 and not candidates and not saved.indexes:
             self._catalog.find_untrusted(name)  # explains how to declare a new name
-        raise Mismatch(
-            f"holds the constant that was {_short(name)!r:.80} when it was stored, but that was removed, or its "
-            "names, position and contents now point to different constants; to state which one it is, add "
-            f"{{{answer!r:.160}: the_constant}} at the end of state_types"
-        )
+        return found
 
-    def _follow_peer(self, name: str, saved: Identity) -> list[Any]:
-        """Return the constant at the same position, key or name, or nothing if that may be another one."""
+    def _follow_peer(self, name: str, saved: Identity) -> list[Any] | None:
+        """Return the candidates for a peer's constant, or None if the peer's game has evidently been edited."""
         # Its keys in other tables prove nothing, because they can depend on the screen too.
         variables = [each for each in saved.names if not each.endswith("]")]
         table = name.rpartition("[")[0]
         if table in saved.indexes:
             edit = self._edits.get(table)
             if edit is None or not edit.may_be_same_table:
-                return []
+                return None
             index = saved.indexes[table]
             found = [self._catalog.tables[table][index]]
             # A screen changes numbers, but does not turn "sword" into "shield". Python changes a lambda's labels.
-            has_only_labels = saved.is_distinctive and not variables and type(found[0]) is not FunctionType
+            has_only_labels = not variables and type(found[0]) is not FunctionType
             if has_only_labels and edit.has_moved_labels(index):
-                return []
+                return self._current.by_contents.get(saved.contents, [])
         elif is_numbered(name) and saved.is_distinctive and saved.contents in self._current.by_contents:
-            return []  # the record lacks the rest of a dict, so this is the only sign of a permutation
+            return None  # the record lacks the rest of a dict, so this is the only sign of a permutation
         else:
             found = self._follow_names([name], saved)
         if not found or id(found[0]) not in self._catalog.constants:
-            return []
+            return None
         if any(each is not found[0] for each in self._follow_names(variables, saved)):
-            return []
+            return None
         return found
 
     def _follow_names(self, names: list[str], saved: Identity) -> list[Any]:

@@ -36,12 +36,11 @@ class TableEdit:
         return len(self.old) == len(self.new) and not is_permutation
 
     def has_moved_labels(self, index: int) -> bool:
-        """Return whether an entry's labels are now elsewhere, or another entry's have taken their place."""
+        """Return whether an entry's labels have gone to another index, or have been replaced from one."""
         old = self.old[index].family
         new = self.new[index].family
-        if old == new:
-            return False
-        return any(each.family == old for each in self.new) or any(each.family == new for each in self.old)
+        pairs = [(before.family, after.family) for before, after in zip(self.old, self.new, strict=True)]
+        return old != new and any(after == old or before == new for before, after in pairs if before != after)
 
     def follow(self, index: int) -> int | None:
         """Return the new index of an entry, or None if it is gone or the evidence conflicts."""

@@ -22,6 +22,18 @@ class World:
 """
 SMALL = (10, 20, 30)
 LARGE = (20, 40, 60)
+ARMORY = """
+class Weapon:
+    def __init__(self, kind, damage):
+        self.kind = kind
+        self.damage = damage
+
+WEAPONS = [Weapon(*each) for each in {!r}]
+
+class World:
+    def __init__(self):
+        self.held = WEAPONS[1]
+"""
 
 
 @pytest.fixture
@@ -103,3 +115,16 @@ async def test_a_resuming_host_follows_an_edit_that_keeps_the_length(party, boar
     (ben,) = await party.match(board("abc"), ["Ben"])
     await ben.close()
     assert await token_of(await resume_alone(party, board("bcd"), ben.room.code)) == "b"
+
+
+async def test_live_players_hold_the_same_one_of_two_swords_in_a_reordered_table(party, monkeypatch):
+    def armory(weapons):
+        model = module_of(monkeypatch, ARMORY.format(weapons))
+        return game_of(model, {"WEAPONS": model.WEAPONS})
+
+    ada = await party.open(armory([("dagger", 1), ("sword", 3), ("sword", 9), ("bow", 7)]), "Ada")
+    ben = await party.open(armory([("bow", 6), ("dagger", 1), ("sword", 3), ("sword", 9)]), "Ben", ada.room.code)
+    await trio.sleep(2)  # Ben becomes a voter
+    await ada.room.start()
+    await ben.until(lambda room: room.view)
+    assert vars(ben.room.view.held) == {"kind": "sword", "damage": 3}
