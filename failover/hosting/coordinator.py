@@ -12,6 +12,7 @@ from failover.hosting.role import HostRole, Notice
 from failover.rooms import Player
 from failover.rooms.own_server import OwnServer, ServerLink, WorldLog
 from failover.util.trio_tools import ki_protected
+from failover.worlds import SavedWorld
 
 SERVER_STOP_S = 0.25
 """How long a handover waits for the program to close its server. The next host may need the same port."""
@@ -24,6 +25,15 @@ class Coordinator(OwnServer):
 
     def __init__(self, role: HostRole) -> None:
         self._role = role
+        self._opened_from_peer = True
+
+    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
+        """See `OwnServer`."""
+        self._opened_from_peer = saved.is_from_peer
+
+    def is_from_peer(self) -> bool:
+        """See `OwnServer`."""
+        return self._opened_from_peer or self._role.link.is_saved_again
 
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""

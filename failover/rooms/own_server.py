@@ -127,6 +127,17 @@ class ServerLink:
         return room.game if room.match else None
 
     @property
+    def published(self) -> RoomState:
+        """The latest room. Unlike the member's state, it does not start over when the member is reopened."""
+        latest = self._link.publisher.latest
+        return latest.room if latest else self._member.state.room
+
+    @property
+    def is_saved_again(self) -> bool:
+        """Whether the world has changed since the player entered the room."""
+        return self._link.publisher.first_world not in (None, self.published.game)
+
+    @property
     def server_id(self) -> bytes:
         """See `RoomState.server_id`."""
         return self._member.state.room.server_id
@@ -235,9 +246,10 @@ class WorldLog:
         """Replace the world. If that changes it, this counts as play."""
         await self._proposer.commit_edit(partial(self._with_world, world), SAVE_RECORD)
 
-    async def set_server(self, server_id: bytes, failure: str) -> None:
-        """Replace `ServerLink.server_id` and `server_failure`."""
-        await self._proposer.commit_edit(lambda room: replace(room, server_id=server_id, server_failure=failure))
+    async def set_server(self, server_id: bytes, failure: str, constants: bytes = b"") -> None:
+        """Replace `ServerLink.server_id` and `server_failure`. Any `constants` last until the next save."""
+        update = partial(replace, server_id=server_id, server_failure=failure)
+        await self._proposer.commit_edit(lambda room: update(room, constants=constants or room.constants))
 
     async def end(self, text: str) -> None:
         """Set `ServerLink.ending`. This counts as play."""
@@ -310,6 +322,10 @@ class _HostedSchema(Schema):
 
     def new_working_copy(self) -> WorkingCopy:
         return _NoWorkingCopy()
+
+    def with_state(self, room: RoomState, data: bytes) -> RoomState:
+        is_unchanged = (data, self.codec.shape) == (room.game, room.shape)  # a join must keep `constants`
+        return room if is_unchanged else super().with_state(room, data)
 
 
 def game_class(

@@ -71,12 +71,14 @@ class Summary:
     was_refused: bool = False
     """Whether another copy of the game, which may have the same code, has had no seat for this player."""
     constants: str = ""
-    """The `WorldCodec.constants_digest` with which the room last connected.
+    """The `WorldCodec.constants_digest` with which this computer last read the world as a peer's, or "".
 
     The storage file describes only the host's constants, which can differ from this computer's without any edit.
     """
     had_other_constants: bool = False
     """Whether `constants` has ever changed, so that it may not apply to the room's archives."""
+    may_predate_constants: bool = False
+    """Whether the world may be older than `constants`, which failover 0.6.0 replaced whenever the room opened."""
     ending: str = ""
     """`RoomState.ending`, once it is committed. Without a host, the storage file does not show that."""
 
@@ -88,6 +90,11 @@ class Summary:
     def with_keys(self, *keys: str) -> Summary:
         """Return the summary with more keys. Empty ones are skipped."""
         return replace(self, keys=self.keys | {key for key in keys if key})
+
+    def with_constants(self, constants: str) -> Summary:
+        """Return the summary with the `constants` that apply to the room's current world."""
+        had_others = self.had_other_constants or constants != self.constants
+        return replace(self, constants=constants, had_other_constants=had_others, may_predate_constants=False)
 
 
 def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedRoom]:
@@ -183,6 +190,7 @@ def read_summary(path: Path) -> Summary | None:
             was_refused=bool(values.get("was_refused")),
             constants=str(values.get("constants", "")),
             had_other_constants=bool(values.get("had_other_constants")),
+            may_predate_constants=bool(values.get("may_predate_constants", values.get("had_other_constants"))),
             ending=str(values.get("ending", "")),
         )
     return None

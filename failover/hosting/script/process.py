@@ -85,6 +85,11 @@ class ScriptProcess:
         while self.answered_count < number and not self.is_over:
             await self._answered.wait()
 
+    @property
+    def constants_digest(self) -> str:
+        """The script's `WorldCodec.constants_digest`, or "" until it has attached."""
+        return self.attached.constants_digest if self.attached else ""
+
     async def wait_until_attached(self) -> None:
         """Wait until the script has called `attach`, or the process is over."""
         while not self.attached and not self.is_over:

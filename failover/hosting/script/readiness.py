@@ -10,9 +10,9 @@ from failover import WrongVersion
 from failover.hosting.script.command import Command
 from failover.hosting.script.phases import Life, Phase
 from failover.hosting.script.process import ScriptProcess
-from failover.rooms.own_server import Ability, Status
+from failover.rooms.own_server import Ability, ServerLink, Status
 from failover.util.trio_tools import ki_protected
-from failover.worlds import SavedWorld, WorldCodec, unseal_untrusted
+from failover.worlds import NO_WORLD, SavedWorld, WorldCodec, unseal_untrusted
 from failover.worlds.annotated.conversion import Mismatch
 
 CHECK_TIMEOUT_S = 60.0
@@ -34,8 +34,8 @@ class Readiness:
         self._codec = codec
         self._is_in_doubt = False
         """Whether the script has retired, and no process has reached `attach` since."""
-        self._opened_with: SavedWorld | None = None
-        """The saved world with which the game was opened, without its data."""
+        self._opened_from_peer: bool | None = None
+        """`SavedWorld.is_from_peer` until the world is saved again, or None if no saved game was opened."""
         self._checked: tuple[ScriptProcess, bytes] | None = None
 
     def on_failure(self, failure: str, digest: int) -> None:
@@ -65,8 +65,9 @@ class Readiness:
         self.printed_failure = 0
         return True
 
-    async def check_world(self, process: ScriptProcess, world: bytes) -> None:
+    async def check_world(self, process: ScriptProcess, link: ServerLink) -> None:
         """Update a standby's `misfit`. A class that it lacks can enter the world at any time."""
+        world = link.world or NO_WORLD
         if self._life.phase is not Phase.STANDBY or process.attached is None or (process, world) == self._checked:
             return
         self._checked = process, world
@@ -76,21 +77,23 @@ class Readiness:
                 process.misfit = ""
                 return
             began = trio.current_time()
-            await process.check(world, is_from_peer=self.is_from_peer(world))
+            await process.check(world, is_from_peer=self.reads_as_peer(process, link))
             await trio.sleep((trio.current_time() - began) / CHECK_SHARE)
 
-    async def check_saved(self, process: ScriptProcess, saved: SavedWorld) -> None:
+    async def check_saved(self, process: ScriptProcess, saved: SavedWorld, *, may_predate_constants: bool) -> None:
         """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
         sealed = self._codec.restore(saved).state
-        with suppress(Mismatch):
-            inner = unseal_untrusted(sealed, is_from_peer=saved.is_from_peer)
-            self._opened_with = inner and inner._replace(data=b"")
+        self._opened_from_peer = saved.is_from_peer
         is_older = saved.version < self._version
         with trio.move_on_after(CHECK_TIMEOUT_S):
             if is_older:
                 await process.wait_until_attached()
             if process.attached and not process.is_over:
-                await process.check(sealed, is_from_peer=saved.is_from_peer)
+                if saved.is_from_peer and may_predate_constants:
+                    # A world from before the edit has passed this check once, so one that fails it is a peer's.
+                    await process.check(sealed, is_from_peer=False)
+                    self._opened_from_peer = bool(process.misfit) or process.is_over
+                await process.check(sealed, is_from_peer=self._opened_from_peer)
                 if process.misfit:
                     raise WrongVersion(process.misfit)
                 if not process.is_over:
@@ -102,15 +105,22 @@ class Readiness:
                 "game is unchanged."
             )
 
-    def is_from_peer(self, world: bytes) -> bool:
-        """Return `SavedWorld.is_from_peer` for a sealed world."""
+    def is_from_peer(self, link: ServerLink) -> bool:
+        """See `OwnServer`. This is for the script as it was when the game opened."""
+        if self._opened_from_peer is not None and not link.is_saved_again:
+            return self._opened_from_peer
+        room = link.published
+        if room.constants and room.constants == self._codec.constants_digest.encode():
+            return False
         with suppress(Mismatch):  # loading reports this
-            if saved := unseal_untrusted(world):
-                opened = self._opened_with
-                if opened is not None and (opened.shape, opened.version) == (saved.shape, saved.version):
-                    return opened.is_from_peer
+            if saved := unseal_untrusted(room.game):
                 return saved.version == self._version
-        return False
+        return True
+
+    def reads_as_peer(self, process: ScriptProcess, link: ServerLink) -> bool:
+        """Like `is_from_peer`, for a process that may have been launched after an edit."""
+        is_unedited = self._codec.constants_digest in ("", process.constants_digest)
+        return is_unedited and self.is_from_peer(link)
 
     @property
     def _version(self) -> int:

@@ -105,9 +105,13 @@ class Supervisor(OwnServer):
                 scope.cancel()
                 self._settle()
 
-    async def check_saved(self, saved: SavedWorld) -> None:
+    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
         """See `OwnServer`."""
-        await self._readiness.check_saved(self._process, saved)
+        await self._readiness.check_saved(self._process, saved, may_predate_constants=may_predate_constants)
+
+    def is_from_peer(self) -> bool:
+        """See `OwnServer`."""
+        return self._readiness.is_from_peer(self._role.link)
 
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""
@@ -224,7 +228,7 @@ class Supervisor(OwnServer):
         self._server.resume(period)
         world = self._role.link.world
         assert world is not None
-        self._process.send(messages.Start(world, self._readiness.is_from_peer(world)))
+        self._process.send(messages.Start(world, self._readiness.reads_as_peer(self._process, self._role.link)))
 
     def _stop_server(self) -> None:
         server, self._server = self._server, None
@@ -259,8 +263,8 @@ class Supervisor(OwnServer):
             if self._readiness.retry_if_edited(self._process):
                 self._advice.on_edit()
                 self._advance()
-            elif (world := self._role.link.world) is not None:
-                await self._readiness.check_world(self._process, world)
+            else:
+                await self._readiness.check_world(self._process, self._role.link)
 
     async def _run_tasks(self, scope: trio.CancelScope, task_status: trio.TaskStatus[None]) -> None:
         with scope:
@@ -274,9 +278,8 @@ class Supervisor(OwnServer):
         standby = self._process
         with trio.move_on_after(START_TIMEOUT_S) as waiting:
             await standby.wait_until_attached()
-        if standby.attached:
-            self._codec.constants_digest = standby.attached.constants_digest
-        elif waiting.cancelled_caught:
+        self._codec.constants_digest = standby.constants_digest
+        if waiting.cancelled_caught:
             log.warning("%s has not called failover.hosting.attach() yet", self._command.name)
 
     # --- hosting ---
@@ -303,7 +306,9 @@ class Supervisor(OwnServer):
                 elif life.phase is Phase.CLAIMING:
                     server_id = life.server_id
                     await period.flush()  # an earlier server of this period may have left a save
-                    await period.log.set_server(server_id, link.server_failure)
+                    is_from_peer = self._readiness.reads_as_peer(self._process, link)
+                    edited = b"" if is_from_peer else self._process.constants_digest.encode()
+                    await period.log.set_server(server_id, link.server_failure, edited)
                 elif server is not None and link.server_failure and life.served_s >= NOTICE_S:
                     await period.log.set_server(server.id, "")
                 elif server is not None and server.is_clocked and period.log.is_time_stale:

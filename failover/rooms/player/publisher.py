@@ -45,6 +45,10 @@ class Publisher:
         """None until the player has entered the room. It keeps its value while the member is reopened."""
         self.changed = Signal()
         """Notified whenever `latest` changes. A streamed tick wakes no task that waits on the notifier."""
+        self.first_world: bytes | None = None
+        """`RoomState.game` when the player entered the room."""
+        self.reports_saves = False
+        """Whether a change to a world that no player reads is notified too."""
         self._committed: RoomState | None = None
         self._streamed: StreamedState | None = None
         self._fit = FitCheck(schema)
@@ -88,6 +92,7 @@ class Publisher:
         is_commit = previous is None or previous.room.revision != room.revision or previous.run != run
         now = self._clock()
         if previous is None:
+            self.first_world = committed.game
             self.latest = Published(room, now, run, 1)
         elif previous.run == run and self._is_streamed_tick(streamed or committed):
             # The log is catching up with the view, which needs a redraw only for events, players and the like.
@@ -101,7 +106,8 @@ class Publisher:
             self.latest = Published(room, now, run, previous.serial + has_changed)
         self._committed = committed
         self._streamed = streamed
-        if previous is not None and not self._schema.shows_world and room.differs_only_in_world(previous.room):
+        is_world_watched = self._schema.shows_world or self.reports_saves
+        if previous is not None and not is_world_watched and room.differs_only_in_world(previous.room):
             return  # a save that no player reads wakes nothing
         self.changed.notify()
         if is_commit:

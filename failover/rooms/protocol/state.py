@@ -155,7 +155,11 @@ class RoomState:
     former_phones: tuple[FormerPhone, ...] = ()
     """In the order in which they first had their seats."""
     constants: bytes = b""
-    """What the names of the constants in `game` stood for on the host that wrote it, if that host recorded it."""
+    """What the names of the constants in `game` stood for on the host that wrote it, if that host recorded it.
+
+    A server script's world contains that record. This then holds the digest of the constants of the latest server
+    that has read the world as from before an edit, which a newcomer with the same constants could not know.
+    """
     branch: bytes = b""
     """If the host streams, an ID for the states that it has produced since it last started from a committed one.
 

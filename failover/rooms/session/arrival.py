@@ -208,11 +208,13 @@ class Arrival:
     ) -> None:
         world = check_saved(self._options.schema, path, ticket, storage)
         if world is not None:
-            await self._options.extension.check_saved(world)
+            summary = saved.read_summary(path)
+            may_predate = summary is not None and summary.may_predate_constants
+            await self._options.extension.check_saved(world, may_predate_constants=may_predate)
 
     def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = summary.with_keys(codes.key_of(ticket or ""))
-        return SaveSlot(path, summary, self._link, self._options.schema)
+        return SaveSlot(path, summary, self._link, self._options)
 
 
 def _newcomer_name(typed: object) -> str:

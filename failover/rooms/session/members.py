@@ -67,7 +67,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
     if is_resuming:
         is_from_peer = saved.was_played_with(path, options.schema.codec.constants_digest, version)
     else:
-        is_from_peer = version == options.schema.game.version
+        is_from_peer = version == options.schema.game.version and options.extension.is_from_peer()
     proposer = Proposer(
         options.schema,
         host,

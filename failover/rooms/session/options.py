@@ -39,8 +39,12 @@ class Extension:
         """Return a block that surrounds the whole session."""
         return nullcontext()
 
-    async def check_saved(self, saved: SavedWorld) -> None:
+    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
         """Raise WrongVersion if the server could not load the world of a saved room that is about to open."""
+
+    def is_from_peer(self) -> bool:
+        """Return `SavedWorld.is_from_peer` for the current world, once the player has entered the room."""
+        return True
 
     def attach(self, member: failover.Member[RoomView], link: Link, options: RoomOptions) -> None:
         """Switch to a newly opened member, before `run` and before any of its events."""

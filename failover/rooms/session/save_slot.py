@@ -12,7 +12,6 @@ from failover import FailoverError
 from failover.node.bootstrap.archives import archive_storage
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link
-from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import Summary
 from failover.rooms.session.options import RoomOptions
 from failover.util.trio_tools import ki_protected
@@ -22,13 +21,14 @@ from failover.util.trio_tools import ki_protected
 class SaveSlot:
     """Keeps a room's summary up to date, so that menus can list the room and its codes lead back to it."""
 
-    def __init__(self, path: Path, summary: Summary, link: Link, schema: Schema) -> None:
+    def __init__(self, path: Path, summary: Summary, link: Link, options: RoomOptions) -> None:
         self.path = path
         self.summary = summary
         """What was last written. If that failed, the next `update` retries it."""
         self._link = link
-        self._game_version = schema.game.version
-        self._constants = schema.codec.constants_digest
+        self._game_version = options.schema.game.version
+        self._constants = options.schema.codec.constants_digest
+        self._extension = options.extension
         self._is_deleted = False
         # Write it at once, because the others may need this copy even if it never gets their state.
         self._is_written = saved.write_summary(path, summary)
@@ -47,8 +47,11 @@ class SaveSlot:
         if latest := self._link.publisher.latest:
             players = tuple(each.name for each in latest.room.players)
             summary = replace(summary, version=self._game_version, players=players)
-            if summary.constants != self._constants:
-                summary = replace(summary, constants=self._constants, had_other_constants=True)
+            # The next opening must read the world as this one does, even if the server never saves it again.
+            if self._extension.is_from_peer():
+                summary = summary.with_constants(self._constants)
+            elif summary.constants == self._constants:
+                summary = summary.with_constants("")
         if summary != self.summary or not self._is_written:
             self._is_written = saved.write_summary(self.path, summary)
             self.summary = summary
@@ -60,7 +63,9 @@ class SaveSlot:
         while True:
             latest = link.publisher.latest
             players = latest.room.players if latest else None
-            inputs = link.invitation.code, link.invitation.ticket, players, link.connectivity.ending
+            is_from_peer = latest is None or self._extension.is_from_peer()
+            link.publisher.reports_saves = not is_from_peer
+            inputs = link.invitation.code, link.invitation.ticket, players, link.connectivity.ending, is_from_peer
             if inputs != saved_inputs:
                 saved_inputs = inputs
                 self.update()

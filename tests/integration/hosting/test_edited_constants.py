@@ -1,0 +1,85 @@
+"""Until a world is saved again, every opening reads its constants as the first one did."""
+
+from __future__ import annotations
+
+import pytest
+import trio
+
+from failover.hosting import saved_games
+from tests.integration.hosting.support.programs import GAME_ID, host_among
+from tests.support.waiting import until
+from tests.unit.rooms.support.graphs import module_of
+
+MODEL = """
+class Weapon:
+    def __init__(self, kind, damage):
+        self.kind = kind
+        self.damage = damage
+
+WEAPONS = [Weapon(*each) for each in {!r}]
+"""
+BEFORE = [("sword", 3), ("sword", 9), ("bow", 7)]
+SWAPPED = [("sword", 9), ("sword", 3), ("bow", 6)]
+"""No labels have moved, so a peer takes the other sword."""
+
+
+@pytest.fixture
+def types(monkeypatch):
+    def types(weapons):
+        model = module_of(monkeypatch, MODEL.format(weapons))
+        return [model, {"WEAPONS": model.WEAPONS}]
+
+    return types
+
+
+@pytest.fixture
+async def ada(arena, types):
+    """Hosts a world with the weaker sword, of which Ben has a saved copy."""
+    entries = types(BEFORE)
+    ada = await host_among(await arena.open("Ada", state_types=entries))
+    await ada.save([entries[0].WEAPONS[0]])
+    ben = await arena.open("Ben", ada.hosting.code, state_types=types(BEFORE))
+    await trio.sleep(3)  # Ben becomes a voter
+    await ben.laptop.close()
+    return ada
+
+
+async def return_as_ben(arena, entries):
+    (game,) = [each for each in saved_games(GAME_ID) if each.name == "Ben"]
+    ben = await arena.open("Ben", game, state_types=entries)
+    await trio.sleep(3)
+    return ben
+
+
+async def damage_when_alone(ben):
+    await until(lambda: ben.epoch or ben.choice("alone"), 60)
+    if not ben.epoch:
+        ben.choice("alone").choose()
+    return (await host_among(ben)).world[0].damage
+
+
+@pytest.mark.parametrize("edits", [[SWAPPED], [SWAPPED, SWAPPED], [[*SWAPPED, ("axe", 5)], SWAPPED]])
+async def test_a_guest_that_has_only_looked_still_follows_its_edit(arena, types, ada, edits):
+    for weapons in edits:
+        ben = await return_as_ben(arena, types(weapons))
+        await ben.laptop.close()
+    await ada.laptop.close()
+    assert await damage_when_alone(await return_as_ben(arena, types(SWAPPED))) == 3
+
+
+async def test_a_guest_follows_its_edit_when_it_takes_over(arena, types, ada):
+    ben = await return_as_ben(arena, types(SWAPPED))
+    await ada.laptop.close()
+    assert await damage_when_alone(ben) == 3
+
+
+async def test_a_new_save_makes_an_edited_guest_a_peer_even_if_it_crashes(arena, types, ada, rooms_folder):
+    ben = await return_as_ben(arena, types(SWAPPED))
+    await ada.save([*ada.world, "again"])
+    await trio.sleep(1)
+    summaries = {path: path.read_bytes() for path in rooms_folder.rglob("*.json")}
+    await ben.laptop.close()
+    await ada.laptop.close()
+    for path, contents in summaries.items():
+        path.write_bytes(contents)
+    assert await damage_when_alone(await return_as_ben(arena, types(SWAPPED))) == 9
