@@ -25,15 +25,17 @@ class Coordinator(OwnServer):
 
     def __init__(self, role: HostRole) -> None:
         self._role = role
-        self._opened_from_peer = True
+        self._edited_shape: str | None = None
+        """The shape of the world with which the game was opened, if this program has been edited since."""
 
     async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
         """See `OwnServer`."""
-        self._opened_from_peer = saved.is_from_peer
+        self._edited_shape = None if saved.is_from_peer else saved.shape
 
     def is_from_peer(self) -> bool:
         """See `OwnServer`."""
-        return self._opened_from_peer or self._role.link.is_saved_again
+        link = self._role.link
+        return link.published.shape != self._edited_shape or link.is_saved_again
 
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""

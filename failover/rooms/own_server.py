@@ -36,7 +36,7 @@ from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
-from failover.worlds import Model, SavedWorld, WorkingCopy, WorldCodec
+from failover.worlds import Model, OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
 from failover.worlds.declarations import RoomClock
 
 __all__ = [
@@ -324,8 +324,9 @@ class _HostedSchema(Schema):
         return _NoWorkingCopy()
 
     def with_state(self, room: RoomState, data: bytes) -> RoomState:
-        is_unchanged = (data, self.codec.shape) == (room.game, room.shape)  # a join must keep `constants`
-        return room if is_unchanged else super().with_state(room, data)
+        if isinstance(self.codec, OpaqueCodec) and data == room.game:
+            return room  # a join must keep the `constants` that a server script's claim has set
+        return super().with_state(room, data)
 
 
 def game_class(

@@ -34,8 +34,8 @@ class Readiness:
         self._codec = codec
         self._is_in_doubt = False
         """Whether the script has retired, and no process has reached `attach` since."""
-        self._opened_from_peer: bool | None = None
-        """`SavedWorld.is_from_peer` until the world is saved again, or None if no saved game was opened."""
+        self._opened_with: SavedWorld | None = None
+        """The saved world with which the game was opened, without its data."""
         self._checked: tuple[ScriptProcess, bytes] | None = None
 
     def on_failure(self, failure: str, digest: int) -> None:
@@ -83,17 +83,19 @@ class Readiness:
     async def check_saved(self, process: ScriptProcess, saved: SavedWorld, *, may_predate_constants: bool) -> None:
         """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
         sealed = self._codec.restore(saved).state
-        self._opened_from_peer = saved.is_from_peer
+        self._remember_opened(sealed, is_from_peer=saved.is_from_peer)
         is_older = saved.version < self._version
         with trio.move_on_after(CHECK_TIMEOUT_S):
             if is_older:
                 await process.wait_until_attached()
             if process.attached and not process.is_over:
-                if saved.is_from_peer and may_predate_constants:
+                if may_predate_constants:
                     # A world from before the edit has passed this check once, so one that fails it is a peer's.
                     await process.check(sealed, is_from_peer=False)
-                    self._opened_from_peer = bool(process.misfit) or process.is_over
-                await process.check(sealed, is_from_peer=self._opened_from_peer)
+                    if not process.misfit and not process.is_over:
+                        self._remember_opened(sealed, is_from_peer=False)
+                        return
+                await process.check(sealed, is_from_peer=saved.is_from_peer)
                 if process.misfit:
                     raise WrongVersion(process.misfit)
                 if not process.is_over:
@@ -105,16 +107,21 @@ class Readiness:
                 "game is unchanged."
             )
 
+    def _remember_opened(self, sealed: bytes, *, is_from_peer: bool) -> None:
+        with suppress(Mismatch):
+            inner = unseal_untrusted(sealed, is_from_peer=is_from_peer)
+            self._opened_with = inner and inner._replace(data=b"")
+
     def is_from_peer(self, link: ServerLink) -> bool:
         """See `OwnServer`. This is for the script as it was when the game opened."""
-        if self._opened_from_peer is not None and not link.is_saved_again:
-            return self._opened_from_peer
         room = link.published
-        if room.constants and room.constants == self._codec.constants_digest.encode():
-            return False
         with suppress(Mismatch):  # loading reports this
             if saved := unseal_untrusted(room.game):
-                return saved.version == self._version
+                opened = None if link.is_saved_again else self._opened_with
+                if opened is not None and (opened.shape, opened.version) == (saved.shape, saved.version):
+                    return opened.is_from_peer
+                is_edited = bool(room.constants) and room.constants == self._codec.constants_digest.encode()
+                return saved.version == self._version and not is_edited
         return True
 
     def reads_as_peer(self, process: ScriptProcess, link: ServerLink) -> bool:

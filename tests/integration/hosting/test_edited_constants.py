@@ -83,3 +83,36 @@ async def test_a_new_save_makes_an_edited_guest_a_peer_even_if_it_crashes(arena,
     for path, contents in summaries.items():
         path.write_bytes(contents)
     assert await damage_when_alone(await return_as_ben(arena, types(SWAPPED))) == 9
+
+
+def squares(*pixels):
+    return [("square", each) for each in pixels]
+
+
+async def test_an_edit_does_not_apply_to_what_another_screen_has_saved_meanwhile(arena, types):
+    large = types(squares(20, 40, 60))
+    ada = await host_among(await arena.open("Ada", state_types=large))
+    await ada.save([large[0].WEAPONS[0]])
+    ben = await arena.open("Ben", ada.hosting.code, state_types=large)
+    await trio.sleep(3)  # Ben becomes a voter
+    await ben.laptop.close()
+    small = types(squares(10, 20, 30))
+    cyn = await arena.open("Cyn", ada.hosting.code, state_types=small)
+    await trio.sleep(3)  # Cyn becomes a voter
+    await ada.laptop.close()
+    await (await host_among(cyn)).save([small[0].WEAPONS[1]])
+    ben = await return_as_ben(arena, types(squares(20, 40, 61)))
+    await cyn.laptop.close()
+    assert await damage_when_alone(ben) == 40
+
+
+async def test_a_host_records_its_own_constants_even_if_the_world_keeps_its_bytes(arena, types):
+    large = types(squares(20, 40, 60))
+    ada = await host_among(await arena.open("Ada", state_types=large))
+    await ada.save([large[0].WEAPONS[0]])
+    ben = await arena.open("Ben", ada.hosting.code, state_types=types(squares(10, 20, 30)))
+    await trio.sleep(3)  # Ben becomes a voter
+    await ada.laptop.close()
+    await host_among(ben)
+    await ben.laptop.close()
+    assert await damage_when_alone(await return_as_ben(arena, types(squares(10, 20, 31)))) == 10

@@ -132,3 +132,16 @@ def test_such_a_summary_still_opens_a_world_from_another_screen(game, rooms_fold
     ben = game.open("Ben", LARGE)
     wait_until_hosting(ben, ada)
     assert ben.ask("look") == 40
+
+
+@pytest.mark.long
+def test_an_edit_does_not_apply_to_what_another_screen_has_saved_meanwhile(game):
+    ben = game.open("Ben", LARGE)
+    ben.ask("save")
+    ada = game.open("Ada", SMALL)
+    wait_until_hosting(ben, ada)
+    close(ben)
+    assert ada.ask("save") == 20
+    ben = game.open("Ben", [*LARGE[:2], ("square", 61)])
+    wait_until_hosting(ben, ada)
+    assert ben.ask("look") == 40
