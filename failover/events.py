@@ -10,7 +10,7 @@ An event can be out of date by the time it is read, so check `member.is_host` be
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
-from typing import Any, TypeVar
+from typing import Any, Literal, TypeVar
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId
 
@@ -251,6 +251,11 @@ class GenerationMet(_Event):
     """In a split, the names of those who were removed from this branch after the fork, which rejoining undoes.
 
     An empty name stands for any removals that this member has missed, because it caught up from a snapshot.
+    """
+    ended_by: Literal["", "rejoin", "silence"] = field(default="", compare=False)
+    """Set if a split has ended because the other member has joined this branch, or has stopped responding.
+
+    After "silence", the other branch may still be running, and the split is reported again once it responds.
     """
 
 

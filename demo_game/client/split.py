@@ -27,7 +27,17 @@ def split_notice(before: failover.Interruption, event: failover.Event) -> str:
     text = split_text(before.after(event))
     if text == split_text(before):
         return ""
-    return text or NOT_SPLIT
+    return text or _describe_end(event)
+
+
+def _describe_end(event: failover.Event) -> str:
+    match event:
+        case failover.GenerationMet(ended_by="silence"):
+            return f"{event.name}'s game can no longer be reached."
+        case failover.GenerationMet(ended_by="", has_host=False):
+            return f"{event.name}'s game is paused."
+        case _:
+            return NOT_SPLIT
 
 
 def _discarded(event: failover.Rejoined) -> str:

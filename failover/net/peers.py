@@ -537,20 +537,17 @@ class Peers:
     def send_to_joiner(self, joiner: MemberId, message: object, now: float) -> None:
         """Send a message to a peer that is trying to join. The message must fit in one datagram.
 
-        The peer can be a new joiner, or a member that is on another branch of the cluster's history.
+        The peer can be a new joiner, or a member that is on another branch of the cluster's history. Such a member
+        may also have connected as a joiner. It closes either connection without notice, so both get the message.
         """
         peer, member = self._responder.joiners.get(joiner), self._members.get(joiner)
-        # The connection over which a member first joined lingers, and may lead to a process that has ended.
-        if peer is None or (
-            member is not None
-            and member.is_foreign
-            and (member.last_received_at or 0.0) > (peer.last_received_at or 0.0)
-        ):
-            peer = member
-        if peer is None:
+        if peer is None and member is None:
             self.counters["send: no such guest"] += 1
-            return
-        peer.send_join(self._context.codec.encode(message), now)
+        encoded = self._context.codec.encode(message)
+        if peer is not None:
+            peer.send_join(encoded, now)
+        if member is not None and (peer is None or (member.is_foreign and member.is_connected)):
+            member.send_join(encoded, now)
 
     def disconnect_as_joiner(self) -> None:
         """Close this joiner's connections to the members it contacted, after it has joined or given up."""

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any, Literal, Self
 
 from failover import Outage
-from failover.node.recovery.interruption import describe_paused_copy, describe_unverified
+from failover.node.recovery.interruption import NOT_SPLIT, describe_paused_copy, describe_unverified
 
 
 class _Rewordable:
@@ -249,11 +249,14 @@ class Split(_Rewordable):
 
 
 @dataclass(frozen=True)
-class SplitEnded:
-    """The game is no longer split, because one side has joined the other or has stopped."""
+class SplitEnded(_Rewordable):
+    """There is no other copy to choose: one side has joined the other, or that copy is out of reach or paused.
+
+    `str(event)` says which. If the other copy responds again, `Split` is repeated.
+    """
 
     def __str__(self) -> str:
-        return "The game is no longer split."
+        return self._text or NOT_SPLIT
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 
-from demo_game.play.host_change_text import NOT_SPLIT, OTHER_IS_PAUSED, list_names, undone_removals
+from demo_game.play.host_change_text import OTHER_IS_PAUSED, list_names, undone_removals
 from demo_game.rules.palette import AMBER, QUIET
 from demo_game.table.commands import Surrender
 from demo_game.table.table import Phase, playing
@@ -278,7 +278,7 @@ class SplitCard(Card):
                 text = OTHER_IS_PAUSED
             page.paragraph(text, Box(box.x, y + 12, box.width, 72), 16.0, AMBER)
         else:
-            page.paragraph(NOT_SPLIT, Box(box.x, box.y, box.width, 72))
+            page.paragraph("There is no other game to join at the moment.", Box(box.x, box.y, box.width, 72))
         middle = box.bottom - 52
         page.button("play on", Box(box.x, middle, 250, 54), "Keep playing", kind="main")
         page.button("rejoin", Box(box.right - 250, middle, 250, 54), "Join their game", enabled=can_rejoin)

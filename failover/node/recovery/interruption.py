@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
+from failover.errors import Superseded
 from failover.events import Event, GenerationBegan, GenerationMet, HostChanged, QuorumLost, QuorumRegained, Stopped
 from failover.ids import Generation
 from failover.node.recovery.prompt import Choice, ChoiceName, Prompt, Result
@@ -22,6 +23,7 @@ LABELS: dict[ChoiceName, str] = {
 REJOIN_LOSS = "You give up all moves made in this copy since the split."
 """It has no count, because the copy may keep running while the player decides."""
 UNVERIFIED_LOSS = "You give up this whole copy for a game that may be unrelated."
+NOT_SPLIT = "The game is no longer split."
 OTHER_ENDED = "That game has ended."
 ONLY_COPY = "; the game that it had before rejoining is saved in "
 """Separates the reason for a refusal to continue alone from the path of the archive."""
@@ -83,11 +85,16 @@ class Interruption:
     split: tuple[GenerationMet, ...] = ()
     """The members that have their own copy of the game. Those whose copy is running come first."""
     is_kept: bool = False
-    """Whether the player has chosen to keep this copy of a split game. Set it with `dataclasses.replace`."""
+    """Whether the player has chosen this copy over the first in `split`. Set it with `dataclasses.replace`.
+
+    The choice is remembered, and applies again if that copy reappears.
+    """
     episode: int = 0
     """Increases when a quorum loss begins or ends, or either copy is replaced. That voids all earlier choices."""
     has_other_ended: bool = False
     """Whether a server script has ended the first copy in `split`. Set it with `dataclasses.replace`."""
+    _declined: frozenset[Generation | None] = field(default=frozenset(), repr=False, compare=False)
+    """The other copies for which `is_kept` was true when they last came first in `split`."""
 
     @property
     def is_paused(self) -> bool:
@@ -166,7 +173,13 @@ class Interruption:
         is_same_pause = status.is_quorum_lost == self.is_quorum_lost
         if is_same_split and is_same_pause and not isinstance(event, GenerationBegan | Stopped):
             return status
-        return replace(status, episode=self.episode + 1, is_kept=self.is_kept and is_same_split)
+        declined = self._declined - {self.other_generation}
+        if self.is_kept:
+            declined |= {self.other_generation}
+        if isinstance(event, Stopped):
+            declined = frozenset()
+        is_kept = status.other_generation in declined
+        return replace(status, episode=self.episode + 1, is_kept=is_kept, _declined=declined)
 
     def _with_event(self, event: Event) -> Interruption:
         match event:
@@ -208,6 +221,19 @@ def describe_paused_copy(names: Sequence[str]) -> str:
         f"The game has split: {' and '.join(names)}'s copy has moves that yours lacks, and is paused. They can "
         "give it up and join you, or continue it so that you can join them."
     )
+
+
+def describe_split_end(event: Event) -> str:
+    """Describe the event that has emptied `Interruption.split`. The other copy may well exist still."""
+    match event:
+        case GenerationMet(ended_by="silence"):
+            return f"{event.name}'s game can no longer be reached."
+        case GenerationMet(ended_by="", has_host=False):
+            return f"{event.name}'s game is paused."
+        case Stopped(error=Superseded()):
+            return "You are joining the other game."
+        case _:
+            return NOT_SPLIT
 
 
 def describe_kicks(kicked: Sequence[str]) -> str:

@@ -13,7 +13,7 @@ import failover
 from failover import Choice, Generation, GenerationMet, Interruption, Member, Outage, OutageWatch
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import GameSearch, search_of
-from failover.node.recovery.interruption import ONLY_COPY, OTHER_ENDED
+from failover.node.recovery.interruption import ONLY_COPY, OTHER_ENDED, describe_split_end
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
@@ -144,7 +144,10 @@ class Connectivity:
             status = status.with_outage(self._outage())
         if status != self.status:
             self._status_changed.notify()
+        was_split = bool(self.split)
         self._set_status(status)
+        if was_split and not self.split:
+            self._notifier.announce(SplitEnded()._reword(describe_split_end(event)))
         match event:
             case failover.HostChanged():
                 self._latest_host = event
@@ -253,8 +256,9 @@ class Connectivity:
         elif self.paused:
             self.paused = None
             self._announce_pause(Resumed())
-        if self._split_event() != split_before or (self.split and status.has_other_ended > before.has_other_ended):
-            self._notifier.announce(self._split_event())
+        split = self._split_event()
+        if split is not None and (split != split_before or status.has_other_ended > before.has_other_ended):
+            self._notifier.announce(split)
 
     def _pause(self, outage: Outage, *, must_repeat: bool) -> None:
         if outage.problem or outage.is_offline:  # the text of such a pause mentions no countdown
@@ -273,9 +277,9 @@ class Connectivity:
         else:
             self._notifier.announce(event)
 
-    def _split_event(self) -> Split | SplitEnded:
+    def _split_event(self) -> Split | None:
         if not self.split:
-            return SplitEnded()
+            return None
         others = tuple(each.name for each in self.split)
         event = Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
         if self.status.has_other_ended:

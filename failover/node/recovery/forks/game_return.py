@@ -223,7 +223,8 @@ class GameReturn:
                 is_verified=peer.is_verified,
                 kicked=kicked,
             )
-            self._context.events.put(event)
+            is_gone = not self._inquiries.is_answering(peer.member)
+            self._context.events.put(self._meetings.end_of(event) if is_gone else event)
 
     def _report_exclusion(self, route: Route, cause: str) -> None:
         self.is_turned_away |= route.is_typed

@@ -214,10 +214,21 @@ class GenerationMeetings:
     def _on_absent(self, member: MemberId, meeting: _Meeting, *, is_connected: bool) -> None:
         """End a reported split, because the peer has stopped or has joined this generation."""
         meeting.timers = meeting.timers.interrupted()
+        is_in_transit = meeting.is_joining and self._loop.clock() - meeting.heard_at <= EXPIRY_S
         if (last := meeting.reported) is not None and last.is_split:
-            self._report(meeting, GenerationMet(member, last.generation, last.index, False, False, last.name))
+            event = self.end_of(last)
+            if event.ended_by == "rejoin" or not is_in_transit:
+                self._report(meeting, event)
         if is_connected:
             self._send(member)
+
+    def end_of(self, split: GenerationMet) -> GenerationMet:
+        """Return the event that ends a split with a peer that no longer reports another generation."""
+        peer = split.member
+        is_reachable = self._engine.is_connected(peer) or self._directory.is_present(peer)
+        has_joined = is_reachable and peer not in self._foreign_peers()
+        event = GenerationMet(peer, split.generation, split.index, has_host=False, name=split.name)
+        return replace(event, ended_by="rejoin" if has_joined else "silence")
 
     def _review_meeting(self, member: MemberId, meeting: _Meeting, now: float) -> None:
         """Apply the rule to one running peer."""
@@ -232,7 +243,8 @@ class GenerationMeetings:
         if decision.report is not Report.NOT_YET:
             name = self._directory.info(member).sanitized().name
             index = comparison.shared.index
-            is_split = decision.report is Report.SPLIT
+            was_split = meeting.reported is not None and meeting.reported.is_split
+            is_split = decision.report is Report.SPLIT or (was_split and meeting.timers.blocked_since is not None)
             kicked = self.kicks.after(comparison.matched) if is_split else ()
             has_host = meeting.theirs.has_host
             event = GenerationMet(member, meeting.generation, index, has_host, is_split, name, kicked=kicked)

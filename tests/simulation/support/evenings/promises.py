@@ -17,6 +17,7 @@ from failover.rooms import Paused, Reply, Resumed
 from failover.rooms.player.connectivity import REJOINING
 from failover.testing.checkers import Violation
 from tests.simulation.support.evenings.people import Friend
+from tests.simulation.support.evenings.splits import Splits
 
 NOTICE_S = 8.0
 """How long a screen may be wrong. This is the "several seconds" of the promise."""
@@ -81,6 +82,7 @@ class Promises:
         self.evening = evening
         self.memories = defaultdict(Memory)
         self.kicks = []
+        self.splits = Splits(evening)
         self.doubts = {}
         """When each current doubt arose. The script clears this when it injects a fault."""
         evening.on_frame = self.check
@@ -109,6 +111,7 @@ class Promises:
         return any(kick.target is friend for kick in self.kicks)
 
     def on_event(self, friend, event):
+        self.splits.on_event(friend, event)
         memory = self.memories[friend]
         if isinstance(event, Paused) and event.continue_after_s is not None:
             memory.countdown_s = event.continue_after_s
@@ -192,6 +195,7 @@ class Promises:
         for friend in self.evening.friends:
             if friend.room is not None:
                 yield from self._doubts_of(friend)
+        yield from self.splits.find_doubts()
         for phone in self.evening.phones:
             if phone.call is not None and phone.looks_fine:
                 yield f"moves stall without a reason: {phone.call['id']} has waited", PHONE_NOTICE_S

@@ -10,7 +10,7 @@ import failover
 from failover.rooms import Game, action, move
 from failover.testing.simulation.simulated_network import Link
 from failover.testing.simulation.trial import TrialResult
-from tests.simulation.support.evenings import together, way_in
+from tests.simulation.support.evenings import splits, together, way_in
 from tests.simulation.support.evenings.evening import Evening
 from tests.simulation.support.evenings.people import NAMES, Guest
 from tests.simulation.support.evenings.promises import Kick, Promises
@@ -34,12 +34,16 @@ WEIGHTS = {
     "continue alone": 3,
     "choose the other game": 3,
     "meet again": 2,
+    "split up": 2,
+    "keep this game": 3,
 }
 """Each kind of step is a method of `EveningTrial`."""
 HURRY_PROBABILITY = 0.25
 """The probability that the next step comes before the rooms have reacted to this one."""
 SILENCE_S = 4.5
 """A room takes this long to notice that a computer is gone, and to stop counting on its vote."""
+APART_S = 35.0
+"""Which handshake comes first after an outage depends on its length, until the backoffs have reached their limit."""
 VISITS = 5
 """This many departures rotate the secrets more often than a member remembers."""
 
@@ -188,8 +192,10 @@ class EveningTrial:
                 return friend.disk.is_full
             case "continue alone":
                 return room is not None and room.is_paused
-            case "meet again":
+            case "meet again" | "split up":
                 return friend.is_playing and room.phase == "playing" and not self.is_split()
+            case "keep this game":
+                return splits.can_keep(friend)
         return way_in.latest_split(friend) is not None
 
     def is_split(self):
@@ -352,6 +358,33 @@ class EveningTrial:
             self.promises.doubts.clear()
             self.crash(friend)
             self.settle(SILENCE_S)
+
+    def split_up(self, friend):
+        """A friend loses the Wi-Fi, and both sides play on. They meet again, perhaps more than once."""
+        company = [each for each in self.friends if each.is_with(friend)]
+        self.lose_wifi(friend)
+        self.settle(SILENCE_S)
+        for each in company:
+            if each.room is not None and each.room.is_paused:
+                self.continue_alone(each)
+                self.settle(1.0)
+        for each in company:
+            if each.is_playing:
+                self.move(each)
+        for outage in range(self.rng.choice((1, 1, 2))):
+            if outage:
+                self.lose_wifi(friend)
+            self.settle(self.rng.uniform(0, APART_S))
+            self.regain_wifi(friend)
+            self.promises.doubts.clear()
+            self.evening.wait(APART_S, lambda: splits.can_keep(friend))
+            for each in filter(splits.can_keep, company):
+                self.simulation.happened["kept a game"] += 1
+                self.keep_this_game(each)
+            self.settle(2 * splits.STEADY_S)
+
+    def keep_this_game(self, friend):
+        self.promises.splits.keep(friend)
 
     def choose_the_other_game(self, friend):
         way_in.rejoin(self.promises, friend)

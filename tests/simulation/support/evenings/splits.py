@@ -1,0 +1,94 @@
+"""Checks that a split is reported truthfully and steadily.
+
+- I read that the game is no longer split only if the other players have left their copy.
+- I read that their game cannot be reached only if it has really been out of reach.
+- Once I have chosen to keep my game, I am not asked about that copy again.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from failover.node.recovery.forks.generation_meetings import EXPIRY_S
+from failover.rooms import Split, SplitEnded
+
+ANSWER_S = 0.5
+STEADY_S = EXPIRY_S + 3.0
+"""After this long without a fault, a computer has no excuse for being out of reach."""
+
+
+@dataclass
+class Stay:
+    """The time that a friend's program spends in one copy of the game."""
+
+    member: object
+    generation: bytes | None
+    healthy_since: float
+    others: tuple[str, ...] = ()
+    """The names in the latest `Split` event."""
+    kept: set[bytes] = field(default_factory=set)
+
+
+class Splits:
+    """A part of `Promises`."""
+
+    def __init__(self, evening):
+        self.evening = evening
+        self.stays = {}
+        self.claims = []
+        """Each friend who was told that a split is over, with the other friend and both of their stays."""
+
+    def keep(self, friend):
+        self.evening.world.trace(f"{friend} keeps this game")
+        self._stay(friend).kept.add(_other_generation(friend))
+        friend.call(friend.room.prompt.find("keep").choose)
+        self.evening.wait(0.02)
+
+    def on_event(self, friend, event):
+        stay = self._stay(friend)
+        if isinstance(event, Split):
+            stay.others = event.others
+        elif isinstance(event, SplitEnded):
+            for other in self.evening.friends:
+                if other.name in stay.others:
+                    self._on_end(friend, other, str(event))
+
+    def _on_end(self, friend, other, text):
+        ours = self._stay(friend)
+        theirs = self._stay(other)
+        if theirs.generation in (None, ours.generation):
+            return
+        is_steady = self.evening.now - max(ours.healthy_since, theirs.healthy_since) > STEADY_S
+        if "no longer split" in text or ("reached" in text and is_steady):
+            self.claims.append((friend, other, ours, theirs))
+
+    def find_doubts(self):
+        """Yield what is wrong now, each with the time for which it may last."""
+        for friend in self.evening.friends:
+            stay = self._stay(friend)
+            if can_keep(friend) and _other_generation(friend) in stay.kept:
+                yield f"a question is repeated: {friend} has kept this game, but has been asked", ANSWER_S
+        for friend, other, ours, theirs in self.claims:
+            if self.stays[friend] is ours and self.stays[other] is theirs:
+                yield f"the end of a split was false: {friend} and {other} have stayed in their copies", STEADY_S
+
+    def _stay(self, friend):
+        member = friend.process.member if friend.room is not None else None
+        generation = member._parts.engine.generation if member is not None else None
+        stay = self.stays.get(friend)
+        if stay is None or stay.member is not member or stay.generation != generation:
+            is_fork = stay is not None and stay.member is member
+            history = {"others": stay.others, "kept": stay.kept} if is_fork else {}
+            stay = self.stays[friend] = Stay(member, generation, self.evening.now, **history)
+        if not friend.is_healthy:
+            stay.healthy_since = self.evening.now
+        return stay
+
+
+def can_keep(friend):
+    prompt = friend.room.prompt if friend.room is not None else None
+    return prompt is not None and prompt.find("keep") is not None
+
+
+def _other_generation(friend):
+    return friend.room._link.connectivity.status.other_generation
