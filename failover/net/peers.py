@@ -246,21 +246,25 @@ class Peers:
 
     def address_of(self, member: MemberId) -> Address | None:
         """Return a member's current address, or None if there is no path or the path is relayed."""
-        active = self.path_to(member)
-        return active if isinstance(active, Address) else None
+        return _direct_address(self._members.get(member))
 
     def address_of_joiner(self, joiner: MemberId) -> Address | None:
         """Like `address_of`, for a peer that is connected as a joiner."""
-        peer = self._responder.joiners.get(joiner)
-        active = peer.paths.active if peer is not None else None
-        return active if isinstance(active, Address) else None
+        return _direct_address(self._responder.joiners.get(joiner))
+
+    def take_turned_away(self) -> dict[MemberId, AnyAddress]:
+        """Return and forget the peers whose handshakes have been refused, with their unverified addresses."""
+        turned_away = self._responder.turned_away
+        self._responder.turned_away = {}
+        return turned_away
 
     def candidate_addresses(self, member: MemberId) -> tuple[Address, ...]:
         """Return the addresses at which a member is being tried, beginning with the one that worked last."""
         peer = self._members.get(member)
         if peer is None:
             return ()
-        addresses = filter(None, (self.address_of(member), *peer.addresses.known, *peer.addresses.claimed))
+        listed = peer.addresses
+        addresses = filter(None, (self.address_of(member), *listed.proved, *listed.known, *listed.claimed))
         return tuple(dict.fromkeys(addresses))[:ADDRESSES_MAX]
 
     def receives_exit_notice(self, member: MemberId) -> bool:
@@ -418,9 +422,14 @@ class Peers:
             peer.initiator.start(now)
 
     def hurry(self, member: MemberId, now: float) -> None:
-        """Retry the handshake with a disconnected member immediately, because it may have a new address."""
+        """Retry the handshake with a disconnected member immediately, because it may have a new address.
+
+        If either side is connected to the other as a joiner, the handshake also tries that connection's address.
+        """
         peer = self._members.get(member)
         if peer is not None and (peer.initiator.is_running or peer.channels.sending is None):
+            if address := _direct_address(self._contacts.get(member)) or self.address_of_joiner(member):
+                peer.addresses.proved = (address,)
             peer.initiator.hurry(now)
 
     def send(self, member: MemberId, message: object, now: float, is_one_way: bool = False) -> None:
@@ -619,6 +628,11 @@ class Peers:
     def links(self, now: float) -> dict[MemberId, LinkStatus]:
         """Return the network statistics for each other member."""
         return {member: link_status(peer, now) for member, peer in self._members.items()}
+
+
+def _direct_address(peer: Peer | None) -> Address | None:
+    active = peer.paths.active if peer is not None else None
+    return active if isinstance(active, Address) else None
 
 
 def _truncate(text: str, size: int) -> str:

@@ -167,7 +167,12 @@ class Components:
         self.meetings = GenerationMeetings(
             context, self.directory, self.generations, TypedGame(clock, self._generation_of)
         )
-        self.continuation = Continuation(context, self.directory, self.generations, self.meetings)
+        trust = KeyTrust(context)
+        self.standings = Standings(context, self.directory, self.meetings, self.joiners, trust)
+        self.search = GameSearch(context, startup, self.directory, self.generations, self.meetings, trust, real)
+        self.continuation = Continuation(
+            context, self.directory, self.generations, self.meetings, self.search.answers
+        )
         self.outages = OutageWatch(
             context,
             self.presence,
@@ -179,9 +184,6 @@ class Components:
             reachable=self.links.reachable,
             name_of=lambda member: self.directory.info(member).sanitized().name,
         )
-        trust = KeyTrust(context)
-        self.standings = Standings(context, self.directory, self.meetings, self.joiners, trust)
-        self.search = GameSearch(context, startup, self.directory, self.generations, self.meetings, trust, real)
 
         # Components for running the server function and handling host migration.
         self.host_changes = HostChanges(context, self.directory.info, lambda: self.directory.members)

@@ -258,10 +258,13 @@ class Dispatcher:
                 parts.meetings.on_lineage(sender, message)
             case Waiting() if parts.meetings.is_relative(sender):
                 parts.continuation.on_report(sender, message)
+            case Waiting() if is_asked:
+                parts.search.answers.on_waiting(sender)
             case GenerationEnded() if is_asked or parts.meetings.is_relative(sender):
                 parts.meetings.on_ended(sender, message.generation)
             case Inquiry():
                 parts.standings.on_inquiry(sender, message)
+                parts.continuation.on_inquiry(sender)
                 parts.search.on_inquiry(sender)
             case InquiryAnswer() if is_asked:
                 parts.search.answers.on_answer(sender, message)

@@ -112,14 +112,16 @@ class PeerAddresses:
     """The addresses from the cluster's membership or from a ticket."""
     claimed: tuple[Address, ...] = ()
     """The addresses that the peer itself advertises."""
+    proved: tuple[Address, ...] = ()
+    """The address at which another connection has last reached the peer, if any."""
 
     def candidates(self, own: tuple[Address, ...]) -> list[Address]:
-        """Return the peer's addresses that are safe to probe. Addresses that the peer advertises come first.
+        """Return the peer's addresses that are safe to probe, with the freshest first.
 
         `own` holds this member's own addresses. They affect which targets are safe, for example whether a loopback
         address is allowed.
         """
-        unique = dict.fromkeys((*self.claimed, *self.known))
+        unique = dict.fromkeys((*self.proved, *self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
 
     def on_lan(self, own: tuple[Address, ...]) -> Address | None:

@@ -89,6 +89,8 @@ class HandshakeResponder:
         self.invites: dict[bytes, bytes] = {}
         self.known_keys: Collection[MemberId] = ()
         """The peers that may connect as joiners with `KNOWN_KEY` in place of an invite."""
+        self.turned_away: dict[MemberId, AnyAddress] = {}
+        """The senders of authentic initiations that have failed check 6, with their source addresses."""
         self._retired_keys: _MacKeys = []
         self._retired_checks = TokenBucket(RETIRED_CHECKS_PER_S, RETIRED_CHECKS_PER_S, 0.0)
         self._keys: _MacKeys = []
@@ -226,8 +228,11 @@ class HandshakeResponder:
             or has_wrong_relay_sender(source, MemberId(responder.initiator_static))
         ):
             return "relayed for who is no member"
-        found = self._admit(MemberId(responder.initiator_static), payload, now)
+        sender = MemberId(responder.initiator_static)
+        found = self._admit(sender, payload, now)
         if isinstance(found, str):
+            if len(self.turned_away) < JOINERS_MAX:
+                self.turned_away[sender] = source
             return found
         peer, psk = found
         initiation = _Initiation(responder, psk, secrets, payload, index, source)

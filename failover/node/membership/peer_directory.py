@@ -169,6 +169,7 @@ class PeerDirectory:
             # This member is still replaying its log, so the replicated state is out of date. Do not use the
             # state's invites, because later entries may close them. Do not store its member list either, because
             # the stored list is newer.
+            self._set_known_keys((*members, *former))
             return
         active = self._context.active_members()
         if cluster_info is self._cluster_info_seen and active == self._active_seen:
@@ -176,9 +177,7 @@ class PeerDirectory:
         self._cluster_info_seen, self._active_seen = cluster_info, active
         invites = {invite.invite: invite.secret for invite in cluster_info.invites.values()}
         self._loop.with_peers(lambda peers, _: peers.set_invites(invites))
-        if searches_for_game(self._replica.machine):
-            keys = (*cluster_info.members, *cluster_info.former, *cluster_info.departed)
-            self._loop.with_peers(lambda peers, _: peers.set_known_keys(keys))
+        self._set_known_keys((*cluster_info.members, *cluster_info.former, *cluster_info.departed))
         if cluster_info.generation != self._engine.generation:
             # This member has switched to a new generation (branch of the cluster's history). It has not applied
             # the new generation's first entry yet, so `cluster_info` still describes the old generation. Do not
@@ -193,6 +192,16 @@ class PeerDirectory:
         )
         note = partial(self._set_note, NOTE_CLUSTER, WIRE.encode(known))
         self._engine.writer.run(note, lambda _: None)
+
+    def _set_known_keys(self, keys: Collection[MemberId]) -> None:
+        if searches_for_game(self._replica.machine):
+            self._loop.with_peers(lambda peers, _: peers.set_known_keys(keys))
+
+    def has_departed(self, member: MemberId) -> bool:
+        """Return whether this member's log removes a peer, even in an entry that has not been applied."""
+        cluster_info = self._replica.cluster_info
+        is_applied = cluster_info is not None and member in cluster_info.departed
+        return is_applied or (self._was_behind and member in self._stored_records.departed)
 
     @property
     def current_info(self) -> ClusterInfo | None:

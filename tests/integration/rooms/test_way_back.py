@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from failover import NotAdmitted, StorageFailed, Unreachable
+from failover import NotAdmitted, Settings, StorageFailed, Timing, Unreachable
 from failover.messages import JOINER_KINDS, Inquiry, Standing
 from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
 from failover.net.tickets import Ticket
@@ -377,6 +377,30 @@ async def test_a_player_who_was_kicked_after_a_fork_is_told_and_keeps_an_archive
     await ben.until(lambda room: room.is_closed)
     assert notices(ben) == "You were removed from the room."
     assert moves(await party.open(Evening, "Ben", saved("Ben", given_up=True)[0])) == ["shared"]
+
+
+async def test_a_kicked_player_is_told_even_if_his_snapshot_predates_his_own_fork(party):
+    settings = Settings(timing=Timing(snapshot_entries=40, kept_entries=2))
+    ada = await party.open(PatientEvening, "Ada", settings=settings)
+    ben = await party.open(PatientEvening, "Ben", ada.room.code, settings=settings)
+    await ada.room.start()
+    for _ in range(settings.timing.snapshot_entries):
+        await ada.room.send(Diary.write, "shared")
+        await trio.sleep(0.1)
+    ada.turn_wifi_off()
+    for laptop in (ada, ben):
+        await laptop.until(lambda room: room.is_paused)
+        await laptop.room.continue_alone()
+    await ada.room.kick("Ben")
+    cyn = await party.open(PatientEvening, "Cyn", ben.room.ticket)
+    await ben.room.send(Diary.write, "apart")
+    await trio.sleep(3)
+    await ben.close()
+    await cyn.close()
+    ada.turn_wifi_on()
+    [room] = [each for each in saved_rooms(PatientEvening) if each.name == "Ben"]
+    ben = await party.open(PatientEvening, "Ben", room, settings=settings)
+    await ben.until(lambda room: room.prompt and "you were removed from Ada's game" in room.prompt.text)
 
 
 async def test_a_player_who_was_kicked_before_the_host_restarted_is_told(party):

@@ -20,7 +20,7 @@ from failover.node.recovery.forks.fork_rules import Comparison, MeetingTimers, T
 from failover.node.recovery.forks.generation_meetings import GenerationMeetings
 from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.forks.histories import Histories
-from failover.node.recovery.forks.inquiries import Inquiries, Route
+from failover.node.recovery.forks.inquiries import ROUTE_TIMEOUT_S, Inquiries, Route
 from failover.node.recovery.forks.key_trust import KeyTrust
 from failover.node.recovery.forks.return_rules import AnswerFacts, Step, next_step
 from failover.node.recovery.forks.standings import membership_proof
@@ -47,6 +47,8 @@ class _Answered:
     step: Step = Step.WAIT
     kicked: tuple[str, ...] = ()
     """The value in the latest `GenerationMet` event."""
+    is_newer: bool = False
+    """Whether the peer's log has all of this member's play, and more entries."""
 
     @property
     def generation(self) -> Generation:
@@ -77,6 +79,8 @@ class GameReturn:
         self._answered_by_older: set[MemberId] = set()
         self._paused_peers: dict[MemberId, tuple[str, float]] = {}
         """The name of each member of this generation that has answered without a host, and when it last did."""
+        self._waiting_at: dict[MemberId, float] = {}
+        """When each peer in `_answered` last reported that it is paused, and that its player could continue."""
         self._obstacle = ""
         self._obstacle_until = -math.inf
         self.is_turned_away = False
@@ -107,6 +111,24 @@ class GameReturn:
                 return name
         return ""
 
+    @property
+    def newer_strangers(self) -> tuple[str, ...]:
+        """The names of the paused peers that have a newer copy, but cannot connect as members.
+
+        Each knows this member, which does not know it. Two peers therefore never wait for each other.
+        """
+        return tuple(each.name for each in self._answered.values() if self._is_newer_stranger(each))
+
+    def _is_newer_stranger(self, peer: _Answered) -> bool:
+        waited_s = self._context.loop.clock() - self._waiting_at.get(peer.member, -math.inf)
+        is_stranger = not (self._meetings.is_relative(peer.member) or self._directory.has_departed(peer.member))
+        return peer.is_verified and peer.is_newer and is_stranger and waited_s < ROUTE_TIMEOUT_S
+
+    def on_waiting(self, sender: MemberId) -> None:
+        """Handle the `Waiting` message that follows the answer of a paused room."""
+        if sender in self._answered:
+            self._waiting_at[sender] = self._context.loop.clock()
+
     def has_answered(self, member: MemberId) -> bool:
         """Return whether a peer has reported this member's standing."""
         return member in self._answered or member in self._answered_by_older
@@ -125,6 +147,7 @@ class GameReturn:
             if not self._inquiries.is_answering(peer.member):
                 self._set_step(peer, Step.WAIT)
                 del self._answered[peer.member]
+                self._waiting_at.pop(peer.member, None)
 
     def on_answer(self, sender: MemberId, answer: InquiryAnswer) -> None:
         """Record a peer's answer, and take the next step."""
@@ -166,6 +189,7 @@ class GameReturn:
         meeting = self._meetings.facts_about(peer.lineage, comparison)
         decision = fork_rules.decide(meeting, peer.timers, now)
         peer.timers = decision.timers
+        peer.is_newer = not comparison.needs_consent and peer.lineage.line[0].index > comparison.matched
         self._set_step(peer, next_step(self._facts_about(peer, now), meeting, decision))
         if peer.step is Step.JOIN and leaving.stop_if_log_ends_at(self._engine, comparison.end):
             self._leave(peer, comparison)

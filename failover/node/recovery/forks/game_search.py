@@ -1,8 +1,8 @@
 """Finds the running game for a member that its peers ignore, or that knows none of the remaining members.
 
-This module chooses whom to ask: the members that are missing, the contacts of a ticket, and unknown peers that
-have asked this member. `inquiries` asks them, and `game_return` acts on their answers. All of this runs beside the
-member, so a saved game never waits for it to open.
+This module chooses whom to ask: the members that are missing, the contacts of a ticket, and peers that have
+asked this member or have tried to connect to it. `inquiries` asks them, and `game_return` acts on their answers.
+All of this runs beside the member, so a saved game never waits for it to open.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import trio
 from failover.errors import FailoverError
 from failover.ids import MemberId, immutable
 from failover.messages import JoinRequest
-from failover.net.addresses import Address, is_safe_target
+from failover.net.addresses import Address, AnyAddress, is_safe_target
 from failover.net.lan import short_code_text
 from failover.net.peers import Peers
 from failover.net.secrets import KNOWN_KEY, Credentials
@@ -211,8 +211,9 @@ class GameSearch:
 
     def on_inquiry(self, sender: MemberId) -> None:
         """Ask an unknown peer in return, because it may be this member that has nothing to lose by moving."""
-        info = self._context.replica.cluster_info
-        if info is None or sender in info.departed or self._meetings.is_relative(sender):
+        if self._meetings.is_relative(sender):
+            self._context.loop.with_peers(lambda peers, now: peers.hurry(sender, now))
+        if self._directory.has_departed(sender) or self._meetings.is_relative(sender):
             return
 
         def route_back(peers: Peers, now: float) -> Route | None:
@@ -226,6 +227,16 @@ class GameSearch:
         if route is not None and len(self._callers) < CALLERS_MAX:
             self._callers.setdefault(sender, _Lead(route, self._clock() + LEAD_S))
             self._context.lifecycle.notify_status()
+
+    def _call_back(self, peer: MemberId, source: AnyAddress) -> None:
+        """Ask a peer whose handshake was refused. It may have joined after this member left, and know its key.
+
+        The source may be forged, so the lead lasts for only one attempt unless the peer answers.
+        """
+        is_known = self._meetings.is_relative(peer) or self._directory.has_departed(peer)
+        if not is_known and peer != self._context.me and len(self._callers) < CALLERS_MAX:
+            route = Route((source,) if isinstance(source, Address) else (), KNOWN_KEY)
+            self._callers.setdefault(peer, _Lead(route, self._clock() + ROUTE_TIMEOUT_S))
 
     @property
     def _is_paused(self) -> bool:
@@ -246,7 +257,10 @@ class GameSearch:
             knows_ticket = self._typed_key is None or self._typed_key in self._directory.entry_keys
             self.typed_game.on_running(self._engine.generation, knows_ticket=knows_ticket)
         self._callers = self._unexpired(self._callers)
-        if not self._is_paused:
+        if self._is_paused:
+            for peer, source in self._engine.with_peers(lambda peers, _: peers.take_turned_away()).items():
+                self._call_back(peer, source)
+        else:
             self._contacts = self._unexpired(self._contacts)
         backoff_max_s = PAUSED_BACKOFF_MAX_S if self._is_paused else BACKOFF_MAX_S
         self._context.loop.with_peers(partial(self._inquiries.advance, self._routes(), backoff_max_s))
@@ -254,14 +268,19 @@ class GameSearch:
 
     def _unexpired(self, leads: dict[MemberId, _Lead]) -> dict[MemberId, _Lead]:
         now = self._clock()
-        return {peer: lead for peer, lead in leads.items() if now < lead.until or self.answers.is_awaited(peer)}
+        is_needed = self.answers.has_answered if self._is_paused else self.answers.is_awaited
+        return {peer: lead for peer, lead in leads.items() if now < lead.until or is_needed(peer)}
 
     def _routes(self) -> dict[MemberId, list[Route]]:
         """Return whom to ask now, each with its routes in order of preference."""
-        leads = self._callers | self._contacts
-        routes = {peer: [lead.route] for peer, lead in leads.items() if not self._meetings.is_in_contact(peer)}
+        routes: dict[MemberId, list[Route]] = {}
+        for peer, lead in (*self._contacts.items(), *self._callers.items()):
+            if not self._meetings.is_in_contact(peer):
+                routes.setdefault(peer, []).append(lead.route)
         for member in self._missing_members():
             addresses = self._engine.with_peers(partial(_addresses_of, member))
+            if member in self._contacts:  # a member that has resumed without a quorum accepts no invite
+                addresses = tuple(dict.fromkeys((*self._contacts[member].route.addresses, *addresses)))
             # The invites are for a member that has moved to a generation in which this one is unknown.
             for credentials in (KNOWN_KEY, *self._own_invites()):
                 routes.setdefault(member, []).append(Route(addresses, credentials))
@@ -270,7 +289,8 @@ class GameSearch:
     def _missing_members(self) -> list[MemberId]:
         now = self._clock()
         former = self._directory.former
-        wanted = former if self._has_company else [*self._directory.active, *former]
+        # `active` would omit the members that a fork has left behind, while the state predates that fork.
+        wanted = former if self._has_company else [*self._directory.members, *former]
         missing = [each for each in wanted if not self._meetings.is_in_contact(each)]
         self._missing_since = {each: self._missing_since.get(each, now) for each in missing}
         return [each for each, since in self._missing_since.items() if now - since >= MISSING_S]

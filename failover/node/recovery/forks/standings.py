@@ -48,13 +48,17 @@ class Standings:
         """Send the answer. A member also gets the current secrets and members, as it would for a `JoinRequest`."""
         me = self._context.me
         info = self._directory.current_info if self._meetings.is_settled else None
-        secrets = info.secrets if info is not None else ()
+        # A member that has resumed without a quorum applies nothing, but can describe the log that it has stored.
+        is_paused = self._meetings.is_settled and self._meetings.no_quorum_s is not None
+        is_known = self._meetings.is_relative(sender) and not self._directory.has_departed(sender)
+        can_answer = info is not None or (is_paused and is_known)
+        secrets = self._context.loop.engine.with_peers(lambda peers, _: peers.secrets) if can_answer else ()
         answer = InquiryAnswer(
             standing=self._standing_of(sender, info),
             name=self._directory.info(me).name,
             proofs=tuple(membership_proof(each, me, sender) for each in secrets),
             is_unverified=not self._trust.includes(sender),
-            lineage=self._meetings.own_lineage(sender, inquiry.generation) if info is not None else None,
+            lineage=self._meetings.own_lineage(sender, inquiry.generation) if can_answer else None,
         )
         while answer.lineage is not None and len(WIRE.encode(answer)) > MESSAGE_SIZE_MAX:
             answer = replace(answer, lineage=replace(answer.lineage, line=answer.lineage.line[:-1]))

@@ -5,8 +5,8 @@ so a founder with an older log would split the game. So would two founders.
 
 A player's choice is therefore forwarded to a peer with a newer log, which treats it like its own player's. A
 member without such a peer claims the fork. It then waits for one more response from each peer, because that peer
-may have claimed it too. Only rooms forward choices. If the newer log is on a member that cannot act on one, the
-prompt names the player to ask instead.
+may have claimed it too. Only rooms forward choices. If the newer log is on a member that cannot act on one, or
+that this member does not know, the prompt names the player to ask instead.
 
 This is policy, not safety. If it fails, the game splits, and `fork_rules` keeps the moves of both sides.
 """
@@ -29,7 +29,7 @@ from failover.net.peers import Peers
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import POLL_INTERVAL_S
 from failover.node.recovery.forks.fork_rules import OUTAGE_S
-from failover.node.recovery.forks.game_return import UNNAMED
+from failover.node.recovery.forks.game_return import UNNAMED, GameReturn
 from failover.node.recovery.forks.generation_meetings import GenerationMeetings
 from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.interruption import Outage
@@ -67,6 +67,7 @@ class Continuation:
         directory: PeerDirectory,
         generations: Generations,
         meetings: GenerationMeetings,
+        answers: GameReturn,
     ) -> None:
         self._context = context
         self._engine = context.loop.engine
@@ -74,6 +75,7 @@ class Continuation:
         self._directory = directory
         self._generations = generations
         self._meetings = meetings
+        self._answers = answers
         self.probes = LogProbes(context)
         self._reports: dict[MemberId, _Report] = {}
         self._newer_since: dict[MemberId, float] = {}
@@ -95,7 +97,8 @@ class Continuation:
         if not self._context.settings.rejoins:  # this member would not follow a founder
             return replace(outage, ahead=self._names([*self._newer_since, *unknown]))
         if advice := self._advice():
-            return replace(outage, can_continue=False, advice=advice, ahead=self._names(self._newer_since))
+            ahead = (*self._names(self._newer_since), *self._answers.newer_strangers)
+            return replace(outage, can_continue=False, advice=advice, ahead=ahead)
         if self._newer_since:  # that log may have the entries that this one is known to lack
             outage = replace(outage, lost_entries=0)
         return replace(outage, ahead=self._names(unknown))
@@ -119,6 +122,11 @@ class Continuation:
             self._asked_at = self._clock()
             self._asked.notify()
 
+    def on_inquiry(self, sender: MemberId) -> None:
+        """Show that a player could continue here. The peer's log may be too old to list this member."""
+        if self._is_paused and self._takes_part and self._meetings.is_relative(sender):
+            self._context.loop.with_peers(lambda peers, now: peers.send_to_joiner(sender, Waiting(None), now))
+
     async def serve(self, fork: Callable[[], Awaitable[object]]) -> NoReturn:
         """Continue on behalf of the peers that have an older log."""
         self._takes_part = self._context.settings.rejoins
@@ -134,7 +142,7 @@ class Continuation:
         Raises:
             Refused: A peer has a newer log, but has not continued.
         """
-        has_peers = self._connected_players() or self._meetings.ahead or self._fresh_reports()
+        has_peers = self._connected_players() or self._meetings.ahead or self._fresh_reports() or self._advice()
         if not (has_peers and self._is_paused and self._context.settings.rejoins):
             await fork()
             return
@@ -219,6 +227,8 @@ class Continuation:
 
     def _advice(self) -> str:
         """Return whom the player must ask, if a peer has a newer log but cannot act on a choice made here."""
+        if strangers := self._answers.newer_strangers:
+            return _ask_to_continue(strangers)
         if not self._newer_since or self._newer_since.keys() & self._fresh_reports().keys():
             return ""
         if self._takes_part and self._clock() - min(self._newer_since.values()) < NOTICE_S:

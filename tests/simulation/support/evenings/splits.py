@@ -1,7 +1,7 @@
 """Checks that a split is reported truthfully and steadily.
 
 - I read that the game is no longer split only if the other players have left their copy.
-- I read that their game cannot be reached only if it has really been out of reach.
+- I read that their game is paused, or cannot be reached, only if that is so.
 - Once I have chosen to keep my game, I am not asked about that copy again.
 """
 
@@ -59,7 +59,8 @@ class Splits:
         if theirs.generation in (None, ours.generation):
             return
         is_steady = self.evening.now - max(ours.healthy_since, theirs.healthy_since) > STEADY_S
-        if "no longer split" in text or ("reached" in text and is_steady):
+        has_excuse = ("reached" in text and not is_steady) or ("paused" in text and not other.is_playing)
+        if not has_excuse and "You are joining" not in text:
             self.claims.append((friend, other, ours, theirs))
 
     def find_doubts(self):

@@ -43,7 +43,7 @@ HURRY_PROBABILITY = 0.25
 SILENCE_S = 4.5
 """A room takes this long to notice that a computer is gone, and to stop counting on its vote."""
 APART_S = 35.0
-"""Which handshake comes first after an outage depends on its length, until the backoffs have reached their limit."""
+"""Which handshake comes first after an outage depends on its length, until the backoffs stop growing."""
 VISITS = 5
 """This many departures rotate the secrets more often than a member remembers."""
 
