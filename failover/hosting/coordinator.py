@@ -8,7 +8,7 @@ import failover
 from failover import HostChanged
 from failover.hosting.availability import STEP_S, host_problem
 from failover.hosting.period import Period
-from failover.hosting.role import HostRole, Notice
+from failover.hosting.role import SLOW_SAVES, HostRole, Notice
 from failover.rooms import Player
 from failover.rooms.own_server import OwnServer, ServerLink, WorldLog
 from failover.util.trio_tools import ki_protected
@@ -55,7 +55,9 @@ class Coordinator(OwnServer):
             while True:
                 await trio.sleep(STEP_S)
                 earlier_polls, polls = polls, link.polls
-                self._role.step(is_active=polls != earlier_polls)
+                period = self._role.period
+                awaits_save = period is not None and period.saves.is_awaited
+                self._role.step(is_active=polls != earlier_polls, awaits_save=awaits_save)
                 if self._cannot_save(link.member.id):
                     link.report_failing_saves()
                 self._publish()
@@ -96,6 +98,8 @@ class Coordinator(OwnServer):
         notice = None
         if locator.host is not None and self._cannot_save(locator.host.host):
             notice = _failing_saves(locator.host)
+        elif self._role.link.has_slow_saves:
+            notice = Notice("server", SLOW_SAVES)
         self._role.publish(locator.destination, problem, notice)
 
 

@@ -253,9 +253,9 @@ class Hosting:
     def prompt(self) -> Prompt[Reply[None]] | None:
         """Why the player is waiting, with any choices, or None. Draw it in every frame; see `Room.prompt`.
 
-        It can hold a warning that is not urgent: that the host's saves are failing, or with `server`, that the
-        previous server has failed, that a computer cannot take over, or that the connection is too slow for the
-        game. Once `has_ended` is true, it has the text of `ServerHost.end`.
+        It can hold a warning that is not urgent: that the host's saves are failing or slow, or with `server`, that
+        the previous server has failed, that a computer cannot take over, or that the connection is too slow for
+        the game. Once `has_ended` is true, it has the text of `ServerHost.end`.
         """
         self._is_prompt_used = True
         if self._room.is_closed:

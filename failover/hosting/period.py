@@ -22,6 +22,8 @@ from failover.rooms.own_server import ServerLink, WorldLog
 from failover.util.signals import Signal
 
 PROGRESS_POLL_S = 0.25
+LATE_SAVE_S = 1.5
+"""A move can wait for two saves, the one in flight and its own, and must have a prompt within five seconds."""
 
 
 class Period:
@@ -44,11 +46,16 @@ class Period:
         )
         self._sent_after_index = 0
         """The applied index when the save in flight was proposed."""
+        self._sent_at = 0.0
 
     @property
     def stop_reason(self) -> str:
         """`StopHost.reason`, or "" while saves are accepted."""
         return self.saves.stop_reason
+
+    def is_save_late(self) -> bool:
+        """Return whether a save has been in flight for long, even if it is making progress."""
+        return self.saves.is_in_flight and trio.current_time() - self._sent_at >= LATE_SAVE_S
 
     async def commit_saves(self) -> NoReturn:
         """Commit each waiting save, until the server function is canceled."""
@@ -61,6 +68,7 @@ class Period:
                     await self._changed.wait()
             elif save := self.saves.take(trio.current_time()):
                 self._sent_after_index = self.log.applied_index
+                self._sent_at = trio.current_time()
                 await self.log.save(save.world)
                 self._changed.notify()
                 self.saves.confirm(save.number)

@@ -27,6 +27,7 @@ log = player_logger()
 SLOW_SAVE_S = 2.0
 LAST_SAVE_S = 60.0
 """How long closing waits for the pending saves. They fail much sooner if the other players are unreachable."""
+SLOW_SAVES = "The game lags, because saving it is slow. Check each computer's network and disk."
 
 
 @dataclass(frozen=True)
@@ -83,8 +84,14 @@ class HostRole:
             self.link.notify()
         self.locator.on_event(event)
 
-    def step(self, *, is_active: bool) -> None:
-        """See `Availability.step`. If this computer is the host, it then reviews whether to keep the role."""
+    def step(self, *, is_active: bool, awaits_save: bool) -> None:
+        """See `Availability.step`. If this computer is the host, it then reviews whether to keep the role.
+
+        Args:
+            awaits_save: Whether the server is waiting for a save. Otherwise, a slow one holds up no move.
+        """
+        if awaits_save and self.period is not None and self.period.is_save_late():
+            self.link.report_slow_saves()
         self.availability.step(self.link, is_active=is_active)
         self._review_due.notify()
 

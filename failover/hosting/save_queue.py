@@ -81,6 +81,12 @@ class SaveQueue:
         return bool(self._in_flight)
 
     @property
+    def is_awaited(self) -> bool:
+        """Whether the program has shown any interest in the reply to a pending save."""
+        with self._lock:
+            return any(each is not None and each.is_awaited for each in (self._waiting, *self._in_flight.values()))
+
+    @property
     def due_at(self) -> float:
         """When to call `take`, on the owner's clock. It needs no lock, because `on_due` follows any change."""
         waiting = self._waiting

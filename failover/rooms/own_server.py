@@ -57,8 +57,8 @@ __all__ = [
 T = TypeVar("T")
 
 PROBLEM_SIZE_MAX = 400
-FAILING_SAVES_VALID_S = 2.0
-"""A host repeats its report of failing saves four times a second, and several in a row may be lost."""
+SAVE_REPORT_VALID_S = 2.0
+"""A host repeats its report of failing or slow saves four times a second, and several in a row may be lost."""
 
 
 class Ability(enum.Enum):
@@ -211,7 +211,16 @@ class ServerLink:
     def has_failing_saves(self, member: bytes) -> bool:
         """Return whether another member has just reported that."""
         reported_at = self._link.live.saves_failed_at.get(member, -math.inf)
-        return trio.current_time() - reported_at < FAILING_SAVES_VALID_S
+        return trio.current_time() - reported_at < SAVE_REPORT_VALID_S
+
+    def report_slow_saves(self) -> None:
+        """Report once that this computer's server has been waiting for a save for too long."""
+        self._link.live.report_slow_saves()
+
+    @property
+    def has_slow_saves(self) -> bool:
+        """Whether this or another computer has just reported that."""
+        return trio.current_time() - self._link.live.saves_slow_at < SAVE_REPORT_VALID_S
 
     def _live_value(self, member: bytes) -> bytes:
         return self._link.live.latest(self.member.id).get(member, b"")

@@ -408,7 +408,7 @@ class _ChildHost(ServerHost):
                 for message in messages.take_messages(buffer):
                     self._on_message(message)
                     if messages.is_answered(message):
-                        self._send(messages.Done())
+                        self._send(messages.Done(self._saves.is_awaited))
         if not self._is_forked:  # under gevent or eventlet, this thread survives a fork
             os._exit(1)  # the player's process has ended
 

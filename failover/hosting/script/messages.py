@@ -155,6 +155,9 @@ class Failed(NamedTuple):
 class Done(NamedTuple):
     """The child has handled one more message."""
 
+    awaits_save: bool
+    """The script's `SaveQueue.is_awaited`."""
+
 
 ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Ended | Flush
 FromChild = Attached | Listening | Save | End | Mistake | Misfit | Failed | Done

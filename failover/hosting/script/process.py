@@ -57,6 +57,8 @@ class ScriptProcess:
         self.on_message: Callable[[messages.Message], None] = lambda message: None
         self.sent_count = 0
         self.answered_count = 0
+        self.awaits_save = False
+        """See `messages.Done`."""
         self._command = command
         self._setting = setting
         self._changed = changed
@@ -214,6 +216,7 @@ class ScriptProcess:
             return
         match message:
             case messages.Done():
+                self.awaits_save = message.awaits_save
                 self.answered_count += 1
                 self._answered.notify()
             case messages.Attached():

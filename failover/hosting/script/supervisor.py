@@ -19,7 +19,7 @@ from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
 from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.period import Period
-from failover.hosting.role import HostRole, Notice
+from failover.hosting.role import SLOW_SAVES, HostRole, Notice
 from failover.hosting.script import messages
 from failover.hosting.script.advice import Advice
 from failover.hosting.script.command import Command
@@ -359,7 +359,8 @@ class Supervisor(OwnServer):
                 self._settle()
             self._update_status()
             # The role depends on the script, not on the client, which may block for as long as it likes.
-            self._role.step(is_active=self._process.attached is not None and not self._process.is_over)
+            is_active = self._process.attached is not None and not self._process.is_over
+            self._role.step(is_active=is_active, awaits_save=self._process.awaits_save)
             self._changed.notify()
 
     def _check_script(self, *, is_paused: bool) -> None:
@@ -408,6 +409,8 @@ class Supervisor(OwnServer):
                 notice = f"The server on {host.name}'s computer is not accepting connections."
             if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow:
                 notice = _describe_slow_link(host.name, is_relayed=tunnel.is_relayed)
+            if not notice and link.has_slow_saves:
+                notice = SLOW_SAVES
             if not notice:
                 standbys = [sentence for member, sentence in self.unable.items() if member != host.host]
                 notice = " ".join(standbys[:UNABLE_SHOWN_MAX])

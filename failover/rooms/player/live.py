@@ -6,7 +6,7 @@ increases even across restarts, and then the encoded value. The value with the h
 In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not
 gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
 and so gets every value. A notice sorts before every key, so an older library takes it for a stale value.
-A game's own server reports failing saves in a notice: any value would mean that it has stopped.
+A game's own server reports failing or slow saves in a notice: any value would mean that it has stopped.
 """
 
 from __future__ import annotations
@@ -35,6 +35,7 @@ CLEARING_S = 3.0
 NOT_READING = b"\0"
 READING = b"\0\0"
 SAVES_FAILING = b"\0\0\0"
+SAVES_SLOW = b"\0\0\0\0"
 NOTICE_S = 2.0
 NOTICE_VALID_S = 5.0
 """A notice expires, because the program may be restarted with rules that do not stream."""
@@ -53,6 +54,8 @@ class LiveValues:
         """The latest message from each of the other people."""
         self.saves_failed_at: dict[bytes, float] = {}
         """When each member last sent `SAVES_FAILING`."""
+        self.saves_slow_at = -math.inf
+        """When any member, including this one, last sent `SAVES_SLOW`."""
 
         self._own = b""
         self._is_unsent = False
@@ -103,6 +106,11 @@ class LiveValues:
     def report_failing_saves(self) -> None:
         """Send `SAVES_FAILING` to the other members, once."""
         self._send(SAVES_FAILING, "all")
+
+    def report_slow_saves(self) -> None:
+        """Send `SAVES_SLOW` to the other members, once."""
+        self.saves_slow_at = trio.current_time()
+        self._send(SAVES_SLOW, "all")
 
     async def run(self, member: Member[RoomView]) -> NoReturn:
         """Send and receive values until canceled."""
@@ -190,6 +198,8 @@ class LiveValues:
             self._not_reading_until[sender] = now + NOTICE_VALID_S
         elif message == SAVES_FAILING:
             self.saves_failed_at[sender] = now
+        elif message == SAVES_SLOW:
+            self.saves_slow_at = now
         elif message == READING:
             if self._not_reading_until.pop(sender, None) is not None:
                 self._on_new_reader()

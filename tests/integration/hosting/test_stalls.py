@@ -9,6 +9,7 @@ import pytest
 import trio
 
 from failover import BecomeHost, HostChanged, NotHost, StopHost
+from failover.hosting.role import SLOW_SAVES
 from failover.rooms import EventsMissed, Paused
 from tests.integration.hosting.support.programs import host_among
 from tests.integration.rooms.support.links import limit_download
@@ -99,6 +100,35 @@ async def test_a_large_save_on_a_slow_link_completes_without_stopping_the_server
     await ada.save(noise(size))
     assert list(map(type, ada.seen(BecomeHost, StopHost))) == [BecomeHost]
     assert {str(each) for each in ada.seen(Paused)} <= {slow_link_to("Ben's computer")}
+
+
+async def test_everyone_learns_that_moves_are_waiting_for_saves_that_are_slow_but_not_stalled(arena):
+    programs = await arena.gather(3)
+    links = [limit_download(arena.party, each.laptop, 0.2) for each in programs[1:]]
+    waited_s = 0.0
+    for frame in range(4):
+        programs[0].save(noise(70_000, -frame))
+        move = programs[0].save(noise(70_000, frame + 1))
+        while not move.done():
+            await trio.sleep(0.25)
+            is_explained = all(each.hosting.prompt for each in programs)
+            waited_s = 0.0 if is_explained else waited_s + 0.25
+            assert waited_s <= 2.5
+    for each in programs:
+        assert (each.hosting.prompt.text, each.hosting.prompt.is_urgent) == (SLOW_SAVES, False)
+    for link in links:
+        link.mbit = 100
+    await programs[0].save("fast")
+    await until(lambda: not any(each.hosting.prompt for each in programs), 3)
+
+
+async def test_slow_saves_that_hold_up_no_move_cause_no_prompt(arena):
+    ada, ben = await arena.gather(2)
+    limit_download(arena.party, ben.laptop, 0.2)
+    for frame in range(40):
+        ada.save(noise(70_000, frame))
+        await trio.sleep(0.25)
+        assert ada.hosting.prompt is ben.hosting.prompt is None
 
 
 async def test_waiting_saves_are_kept_only_if_the_program_can_observe_their_replies(arena):

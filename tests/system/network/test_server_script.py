@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import signal
 import socket
 import threading
@@ -10,6 +11,7 @@ from contextlib import suppress
 import psutil
 import pytest
 
+from failover.hosting.role import SLOW_SAVES
 from failover.hosting.script.supervisor import WAIT_S
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
@@ -102,6 +104,17 @@ def test_floods_on_a_slow_link_starve_neither_heartbeats_nor_saves(lan, game):
         assert connections[number % 2].ask(f"add {number}")[-1] == str(number)
     assert connections[0].ask("status")["pid"] == pid
     assert "Paused" not in ada.output
+
+
+def test_the_guests_learn_that_a_move_waits_for_a_save_over_the_hosts_weak_link(lan, game):
+    ada, *guests = gather(game, lan.namespaces)
+    lan.degrade(0, kbit_per_s=400, loss_percent=0)
+    word = random.Random(0).randbytes(500_000).hex()
+    ada.clients[-1].send(f"add {word}")  # the guests' logs and tunnels show no sign of this
+    for guest in guests:
+        guest.expect(f"prompt: {SLOW_SAVES}")
+    lan.degrade(0, kbit_per_s=100_000, loss_percent=0)
+    assert ada.clients[-1].receive()[-1] == word
 
 
 def test_a_short_stall_keeps_the_server_and_a_long_one_ends_it_before_its_connections(lan, game):
