@@ -248,6 +248,7 @@ LEVELS = {
             *evenings.WEIGHTS, "countdown", "screen", "Split", "Rejoined", "joined after a fork", "disk full",
             "kicked while away", "kicked after a fork", "archived after a kick", "entered in the old seat",
             "entered as a newcomer", "guest's move confirmed", "continued in company", "chose on an older copy",
+            "kept a game",
         ),
         150,
         evening_trial,

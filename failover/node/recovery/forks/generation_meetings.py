@@ -6,6 +6,7 @@ messages and `Lineage` messages, from which `histories` computes what this membe
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 from functools import partial
 from typing import NoReturn
@@ -49,6 +50,8 @@ class _Meeting:
     began_at: float
     heard_at: float
     timers: MeetingTimers = MeetingTimers()
+    blocked_at: float = -math.inf
+    """When play last kept a member from joining a side that has a host."""
     is_joining: bool = False
     """Whether the peer has asked to join this member's generation since it last reported its own."""
     sent: Side | None = None
@@ -236,6 +239,8 @@ class GenerationMeetings:
         facts = self.facts_about(meeting.theirs, comparison)
         decision = fork_rules.decide(facts, meeting.timers, now)
         meeting.timers = decision.timers
+        if decision.timers.blocked_since is not None:
+            meeting.blocked_at = now
         meeting.may_follow = facts.may_join and not comparison.needs_consent
         if meeting.sent != facts.ours:
             meeting.sent = facts.ours
@@ -243,8 +248,10 @@ class GenerationMeetings:
         if decision.report is not Report.NOT_YET:
             name = self._directory.info(member).sanitized().name
             index = comparison.shared.index
+            # A split outlasts a fork on either side, and an election while the other side is paused.
             was_split = meeting.reported is not None and meeting.reported.is_split
-            is_split = decision.report is Report.SPLIT or (was_split and meeting.timers.blocked_since is not None)
+            is_still_split = was_split and now - meeting.blocked_at < fork_rules.UNKNOWN_S
+            is_split = decision.report is Report.SPLIT or is_still_split
             kicked = self.kicks.after(comparison.matched) if is_split else ()
             has_host = meeting.theirs.has_host
             event = GenerationMet(member, meeting.generation, index, has_host, is_split, name, kicked=kicked)

@@ -83,8 +83,14 @@ def test_a_split_is_reported_until_it_ends() -> None:
     assert banner_after(met(2, "Cyn")) == "The game has split from Ben and Cyn"
     assert banner_after(met(1, "Ben", is_split=False)) == "The game has split from Cyn"
     assert changes.interruption.other_generation == OTHER
-    assert banner_after(met(2, "Cyn", is_split=False)) == "" and notices[-1] == NOT_SPLIT
-    banner_after(met(1, "Ben"))
+    ended = replace(met(2, "Cyn", is_split=False), has_host=False)
+    for ended_by, notice in (
+        ("rejoin", NOT_SPLIT),
+        ("silence", "Cyn's game can no longer be reached."),
+        ("", "Cyn's game is paused."),
+    ):
+        assert banner_after(replace(ended, ended_by=ended_by)) == "" and notices[-1] == notice
+        banner_after(met(2, "Cyn"))
     assert banner_after(SUPERSEDED) == "" and notices[-1] == JOINING
     assert banner_after(REJOINED) == "" and notices[-1] == DISCARDED
 
