@@ -14,6 +14,7 @@ from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
 from failover.node.recovery.forks.standings import Standings
+from failover.node.recovery.pauses.continuation import Continuation
 from failover.rooms import InvalidMove, MoveRejected, MovesDiscarded, Paused, RoomClosed, Split, saved_rooms
 from failover.rooms.player.connectivity import SEARCH_S
 from failover.rooms.session import departure
@@ -151,7 +152,14 @@ async def test_a_game_that_cannot_be_verified_is_joined_only_with_consent(party)
     await cyn.until(lambda room: moves(cyn) == ["Cyn"])
 
 
-async def test_a_player_learns_that_the_typed_game_is_paused_and_joins_it_afterward(party):
+@pytest.mark.parametrize("has_older_library", [False, True])
+async def test_a_player_learns_that_the_typed_game_is_paused_and_joins_it_afterward(
+    party, monkeypatch, has_older_library
+):
+    reason = "Cyn has a newer copy of the game. Ask Cyn to continue"
+    if has_older_library:
+        monkeypatch.setattr(Continuation, "on_inquiry", lambda *_: None)
+        reason = "Cyn's game, to which the code leads, is waiting"
     ada, ben = await party.match(Evening, TWO)
     await go_offline(ada, ben)
     await ada.close()
@@ -162,7 +170,7 @@ async def test_a_player_learns_that_the_typed_game_is_paused_and_joins_it_afterw
     await cyn.until(lambda room: room.prompt and room.prompt.find("wait"))
     await cyn.room.prompt.find("wait").choose()
     ada = await party.open(Evening, "Ada", cyn.room.ticket)
-    await ada.until(lambda room: "Cyn's game, to which the code leads, is waiting" in str(room.pause))
+    await ada.until(lambda room: reason in str(room.pause))
     dev.turn_wifi_on()
     await ada.until(lambda room: "Cyn" in moves(ada))
 
