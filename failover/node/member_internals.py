@@ -19,6 +19,7 @@ from failover.net.peer import relay
 from failover.net.peer.unreliable_rate import OVERHEAD_SIZE
 from failover.net.peers import Peers
 from failover.net.relay.quotas import Limits
+from failover.net.transfers.congestion import Drains
 from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
@@ -103,6 +104,11 @@ class MemberInternals:
     def is_relayed(self, member: MemberId) -> bool:
         """See `HostInternals.is_relayed`."""
         return isinstance(self.path_to(member), RelayedAddress)
+
+    @property
+    def drains(self) -> Drains:
+        """What this member's congestion controllers share."""
+        return self._parts.engine.with_peers(lambda peers, _: peers.unreliable.drains)
 
     def has_exited(self, member: MemberId) -> bool:
         """Return whether an exit notice has proved that a member's latest known process has ended."""

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 
 from failover.hosting.carrier.outbox import Outbox
 from failover.hosting.carrier.packets import DATA_SIZE_MAX, HEADERS_SIZE, WINDOW, Frame, Kind, Segment
-from failover.net.transfers.congestion import CongestionController
+from failover.net.transfers.congestion import RTO_MAX_S, CongestionController, Drains
 from failover.node.member_internals import STREAM_OVERHEAD
 
 ACK_DELAY_S = 0.025
@@ -37,6 +37,7 @@ _SKIP = Frame(Kind.SKIP, 0)
 @dataclass(slots=True)
 class _Sent:
     frame: Frame
+    first_sent_at: float
     size: int = 0
     sent_at: float = 0.0
     order: int = 0
@@ -47,7 +48,9 @@ class _Sent:
 class Channel:
     """One end of a tunnel. Call `take_segments` after every other call, and again at `deadline`."""
 
-    def __init__(self, tunnel: int, outbox: Outbox, bytes_per_s: float, now: float) -> None:
+    def __init__(
+        self, tunnel: int, outbox: Outbox, bytes_per_s: float, now: float, drains: Drains | None = None
+    ) -> None:
         self.bytes_per_s = bytes_per_s
         """The highest rate, however fast the link is."""
         self.is_slow = False
@@ -57,7 +60,7 @@ class Channel:
         self._tunnel = tunnel
         self._outbox = outbox
 
-        self._congestion = CongestionController()
+        self._congestion = CongestionController(drains or Drains())
         self._next_number = 0
         self._unacknowledged: dict[int, _Sent] = {}
         """By number."""
@@ -71,6 +74,12 @@ class Channel:
         self._acknowledged_order = 0
         self._timeouts = 0
         self._timeout_at = math.inf
+        self._wait_min_s = 0.0
+        """How long a segment is awaited at least, from an acknowledged retransmission until the next RTT sample.
+
+        The original may have been merely late, behind a new queue. If the following segments were retransmitted as
+        early, none of them would give a sample, and the copies would keep that queue full.
+        """
         self._paced_until = -math.inf
 
         self._expected = 0
@@ -130,7 +139,7 @@ class Channel:
         if self._lost or self._outbox:
             segments += self._fill_window(now)
         if self._in_flight and self._timeout_at == math.inf:
-            timeout_s = self._congestion.round_trip.timeout_s + ACK_DELAY_S
+            timeout_s = max(self._congestion.round_trip.timeout_s + ACK_DELAY_S, self._wait_min_s)
             self._timeout_at = now + max(timeout_s, min(timeout_s * 2 ** min(self._timeouts, 8), BACKOFF_MAX_S))
         if not segments and now >= self._ack_at:
             segments.append(self._segment(now))
@@ -158,6 +167,10 @@ class Channel:
             is_first = sent.transmissions == 1
             if is_first and number == end - 1:
                 round_trip_s = max(now - sent.sent_at - segment.delay_s, 0.0)
+                self._wait_min_s = 0.0
+                self._acknowledged_order = sent.order  # any higher one may have mistaken an original for its copy
+            elif not is_first:
+                self._wait_min_s = min(now - sent.first_sent_at + ACK_DELAY_S, RTO_MAX_S)
             # An acknowledgment that arrives sooner than any round trip is for an earlier transmission.
             if is_first or now - sent.sent_at >= self._congestion.round_trip.minimum_s:
                 self._acknowledged_order = max(self._acknowledged_order, sent.order)
@@ -174,7 +187,7 @@ class Channel:
             number, sent = next(iter(self._in_flight.items()))
             if sent.order > self._acknowledged_order:
                 break
-            lost_at = sent.sent_at + (round_trip.smoothed_s or 0.0) + round_trip.reordering_s
+            lost_at = sent.sent_at + max(round_trip.smoothed_s or 0.0, self._wait_min_s) + round_trip.reordering_s
             if now < lost_at:
                 return lost_at
             self._mark_lost(number)
@@ -208,10 +221,12 @@ class Channel:
                 frame = self._outbox.take(now) if has_room else None
                 if frame is None:
                     break
-                sent = self._unacknowledged[number] = _Sent(frame)
+                sent = self._unacknowledged[number] = _Sent(frame, now)
                 self._next_number += 1
             segments.append(self._transmit(number, sent, now, request_size=limit / 2))
             self._paced_until += max(sent.size, PACKET_COST_MIN) / rate
+        if self._in_flight_size >= limit:
+            self._congestion.on_window_full(now)
         return segments
 
     def _transmit(self, number: int, sent: _Sent, now: float, request_size: float) -> Segment:

@@ -18,6 +18,7 @@ from failover.hosting.carrier.packets import End, Frame, Hello, Kind, Packet
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.tunnel import LocalTunnel, RemoteTunnel, SendPackets, Tunnel
+from failover.net.transfers.congestion import Drains
 from failover.util.trio_tools import ki_protected
 
 FIRST_CONNECT_S = 2.0
@@ -67,6 +68,7 @@ class ServerEnd:
         nursery: trio.Nursery,
         *,
         send_packets: SendPackets,
+        drains: Drains,
         is_open: Callable[[], bool],
     ) -> None:
         self.tunnels: dict[MemberId, Tunnel] = {}
@@ -81,6 +83,7 @@ class ServerEnd:
         self._ports = ports
         self._nursery = nursery
         self._send_packets = send_packets
+        self._drains = drains
         self._is_open = is_open
         self._keys: dict[MemberId, bytes] = {}
         """The `Hello.key` of each player's latest tunnel."""
@@ -106,7 +109,7 @@ class ServerEnd:
             pass  # the player has yet to apply the log entry that names this server
         elif isinstance(packet, Hello) and packet.key > self._keys.get(sender, b""):
             self._keys[sender] = packet.key
-            tunnel = RemoteTunnel(packet.tunnel, sender, self._send_packets, self._is_open)
+            tunnel = RemoteTunnel(packet.tunnel, sender, self._send_packets, self._drains, self._is_open)
             self._add(tunnel)
             self._nursery.start_soon(tunnel.run)
         elif not isinstance(packet, End):

@@ -14,6 +14,7 @@ from failover.hosting.carrier.channel import Channel
 from failover.hosting.carrier.outbox import Outbox, Reassembly
 from failover.hosting.carrier.packets import End, Frame, Kind, Packet, Segment
 from failover.hosting.carrier.pipe import Pipe
+from failover.net.transfers.congestion import Drains
 from failover.node.member_internals import RELAY_BYTES_PER_S
 
 SILENCE_MAX_S = 15.0
@@ -134,14 +135,19 @@ class RemoteTunnel(Tunnel):
     """Leads to another computer. `run` must be running, and `step` must be called regularly."""
 
     def __init__(
-        self, number: int, peer: MemberId, send_packets: SendPackets, is_open: Callable[[], bool] = lambda: True
+        self,
+        number: int,
+        peer: MemberId,
+        send_packets: SendPackets,
+        drains: Drains,
+        is_open: Callable[[], bool] = lambda: True,
     ) -> None:
         super().__init__(peer, is_open)
         self.number = number
         self.silent_s = 0.0
         self.is_relayed = False
         self._send_packets = send_packets
-        self._channel = Channel(number, self._outbox, RELAYED_BYTES_PER_S, trio.current_time())
+        self._channel = Channel(number, self._outbox, RELAYED_BYTES_PER_S, trio.current_time(), drains)
         self._timer = trio.CancelScope()
         self._backlog_s = 0.0
         self._acknowledged_count = 0

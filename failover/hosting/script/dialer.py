@@ -130,7 +130,7 @@ class Dialer:
             self._hello = None
             if isinstance(packet, End) or self._is_idle or self._nursery.cancel_scope.cancel_called:
                 return
-            new_tunnel = RemoteTunnel(hello.tunnel, message.sender, self._send_packets)
+            new_tunnel = RemoteTunnel(hello.tunnel, message.sender, self._send_packets, self._internals.drains)
             self._nursery.start_soon(new_tunnel.run)
             self._use(new_tunnel, hello.server)
         tunnel = self._client.tunnel

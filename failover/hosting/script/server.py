@@ -162,6 +162,7 @@ class Server:
                 Ports(self._announce, self._entropy),
                 self._nursery,
                 send_packets=self._send_packets,
+                drains=MemberInternals(self._link.member).drains,
                 is_open=lambda: self.has_lease() and self.unresponsive_s < FROZEN_S,
             )
             self._changed.notify()

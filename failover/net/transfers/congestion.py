@@ -16,8 +16,13 @@ The controller differs from FAST TCP in these ways:
 - The formula uses the lowest RTT sample of each round trip, so that jitter is not mistaken for queuing. Copa calls
   this the "standing" RTT (Arun and Balakrishnan 2018).
 - The base RTT is the lowest sample of the last 10 to 20 seconds. That sample is accurate only if the router queue
-  was empty at some point. To empty the queue, the window is cut to a quarter for two round trips every 10 seconds,
-  as in LEDBAT++ and BBR.
+  was empty at some point, so a busy sender *drains* the queue every 10 seconds, as in LEDBAT++ and BBR.
+
+A queue can also be foreign, as when a download fills it. A smaller window then only starves the sender. A drain
+shows which kind a queue is, so a sender also starts one when a long queue holds it back. All of this computer's
+senders that may be in that queue take part, because each would otherwise take the others' traffic for foreign. If
+the delay does not fall, the cut is undone, and that delay replaces the base RTT in the formula until the next
+drain. Streams follow the same rule at the receiver (`rooms/stream/bandwidth.py`).
 
 Packet loss shrinks the window only if the loss is heavy, because a wireless link that loses 2% of its datagrams is
 not congested. Slow start grows the window by 50% per round trip until the RTT rises (HyStart, RFC 9406). Pacing
@@ -27,6 +32,7 @@ spreads the chunks over the round trip in short bursts, so that they do not over
 from __future__ import annotations
 
 import math
+from dataclasses import dataclass
 
 RTO_MIN_S = 0.005
 RTO_MAX_S = 1.0
@@ -52,11 +58,15 @@ The target is `QUEUE_SHARE * sqrt(chunks per second)`. That is 2 chunks at 1 Mbi
 STEP = 0.5
 """Each round trip, the congestion window moves this fraction of the way toward its target size."""
 BASE_KEPT_S = 10.0
-DRAIN, DRAIN_ROUND_TRIPS = 1 / 4, 2.0
-"""How far and for how long the congestion window shrinks in order to let router queues drain.
+DRAIN = 1 / 8
+DRAIN_ROUND_TRIPS = 1.5
+"""A drain limits a sender to `DRAIN` of its window, or to one chunk, for this many round trips."""
+QUEUE_SUSPECT_S = 0.025
+"""A longer queue may be foreign, because one sender aims for 10 to 20 ms."""
+FOREIGN_SHARE = 7 / 8
+"""A queue is foreign if this share of it outlasts a drain.
 
-The window is multiplied by `DRAIN` for `DRAIN_ROUND_TRIPS` round trips. The queues are drained when slow start
-ends, and every `BASE_KEPT_S` seconds after that.
+With 3/4, six computers on a modeled link of 1 Mbit/s took turns at lengthening its queue, to a second.
 """
 HEAVY_LOSS = 0.1
 """The loss rate above which the congestion window shrinks, in proportion to the loss."""
@@ -66,10 +76,10 @@ QUEUE_LONG_S = 0.05
 OVERFLOW_S = 2.0
 """Heavy loss behind a long queue means that a router's buffer is overflowing, and is dropping heartbeats too.
 
-On a slow upload, even the smallest windows of several peers can cause that. Only half of the window is then used,
-until the queue has been short for this long.
+On a slow upload, even the smallest windows of several peers can cause that. Each window is then lowered by half of
+`WINDOW_MIN`, until the queue has been short for this long.
 """
-STARTUP_SAMPLES = 4
+STARTUP_SAMPLES = 5
 """Slow start ends after this many consecutive RTT samples show queuing delay."""
 GROWTH = 1 / 8
 """The fraction by which the congestion window grows per round trip when there is no queuing delay."""
@@ -126,29 +136,36 @@ class RoundTripTime:
         return max((self.smoothed_s or 0.0) / 4, 4 * self.deviation_s, 0.001)
 
 
+@dataclass(slots=True)
+class Drains:
+    """Lets all of one computer's controllers drain together. It holds no times, because their clocks differ."""
+
+    count: int = 0
+    """How many drains they have started. Two threads may lose an increment, but only a change matters."""
+
+
+@dataclass(slots=True)
+class _Drain:
+    """One controller's part in a drain. It lasts until a chunk that was sent after `ends_at` is acknowledged."""
+
+    window: float
+    began_at: float
+    before_s: float
+    """The highest RTT of the chunks that were sent before the drain."""
+    lowest_s: float = math.inf
+    """The lowest RTT of the chunks that were sent since then."""
+    answered_s: float = math.inf
+    """How long it took until one of those was acknowledged. After a Wi-Fi stall, that is far below `before_s`."""
+
+    @property
+    def ends_at(self) -> float:
+        return self.began_at + DRAIN_ROUND_TRIPS * min(self.before_s, self.answered_s)
+
+
 class CongestionController:
     """The delay-based congestion window and the pacer for one peer. All times are in seconds."""
 
-    __slots__ = (
-        "_acked",
-        "_base_before_s",
-        "_base_now_s",
-        "_base_until",
-        "_credit",
-        "_credit_at",
-        "_drain_until",
-        "_is_full",
-        "_lost",
-        "_overflow_until",
-        "_queued_samples",
-        "_round_ends",
-        "_standing_s",
-        "in_slow_start",
-        "round_trip",
-        "window",
-    )
-
-    def __init__(self) -> None:
+    def __init__(self, drains: Drains) -> None:
         self.round_trip = RoundTripTime()
         """The round-trip time from a chunk to its ACK, including queuing and ACK delay.
 
@@ -159,7 +176,15 @@ class CongestionController:
         self.in_slow_start = True
         self._base_before_s = self._base_now_s = math.inf
         self._base_until = -math.inf
-        self._drain_until = -math.inf
+        self._foreign_s = 0.0
+        """The RTT that a foreign queue kept up during the latest drain, or 0."""
+        self._drains = drains
+        self._drains_seen = drains.count
+        self._drain: _Drain | None = None
+        self._drained_at = -math.inf
+        self._drain_spacing_s = 0.0
+        """How long a queue must wait for the next drain. It doubles whenever the queue was this computer's own."""
+        self._limited_at = -math.inf
         self._overflow_until = -math.inf
         self._round_ends = -math.inf
         self._standing_s = math.inf
@@ -178,15 +203,24 @@ class CongestionController:
         """The round-trip time without queuing: the lowest recent sample, or infinity if there is none."""
         return min(self._base_before_s, self._base_now_s)
 
+    @property
+    def _unloaded_s(self) -> float:
+        """The round-trip time without this computer's traffic."""
+        return max(self.base_s, self._foreign_s)
+
     def in_flight_limit(self, now: float, *, is_snapshot: bool) -> float:
         """Return how many chunks may be in flight.
 
-        Large messages get a higher limit than snapshots, because the game is waiting for them.
+        Large messages get a higher limit than snapshots, because the game is waiting for them. They lose it in
+        a long queue that was this computer's own in the latest drain, because it would overflow a small buffer.
         """
-        window = max(self.window * DRAIN, WINDOW_MIN) if now < self._drain_until else self.window
+        if self._drain is not None and now < self._drain.ends_at:
+            return max(self.window * DRAIN, 1)
         if now < self._overflow_until:
-            return window / 2
-        return window if is_snapshot else max(2 * window, BATCH_WINDOW_MIN)
+            return self.window - WINDOW_MIN / 2
+        has_long_queue = (self.round_trip.smoothed_s or 0.0) > self._unloaded_s + QUEUE_LONG_S
+        has_own_queue = has_long_queue and self._drain_spacing_s > 0
+        return self.window if is_snapshot or has_own_queue else max(2 * self.window, BATCH_WINDOW_MIN)
 
     # Reacting to ACKs, losses and other events that `Sender` reports.
 
@@ -201,10 +235,20 @@ class CongestionController:
             self.round_trip.sample(round_trip_s)
             self._update_base_rtt(round_trip_s, now)
             self._standing_s = min(self._standing_s, round_trip_s)
-            if self.in_slow_start:
+            if now > self._round_ends + round_trip_s:
+                self._drains_seen = self._drains.count  # this sender was idle, so those drains are over
+            elif self._drains_seen != self._drains.count:
+                self._join_drain(round_trip_s, now)
+            if self._drain is not None:
+                self._continue_drain(self._drain, round_trip_s, now)
+            elif self.in_slow_start:
                 self._slow_start(count, round_trip_s, now)
         if now >= self._round_ends:
             self._end_round(now)
+
+    def on_window_full(self, now: float) -> None:
+        """Record that the sender has reached `in_flight_limit`."""
+        self._limited_at = now
 
     def on_loss(self, count: int) -> None:
         """Record that `count` chunks were lost."""
@@ -220,20 +264,62 @@ class CongestionController:
         self.round_trip = RoundTripTime()
         self._base_before_s = self._base_now_s = math.inf
         self._standing_s = math.inf
+        self._foreign_s = 0.0
+        self._drain = None
 
     def _update_base_rtt(self, round_trip_s: float, now: float) -> None:
         if now >= self._base_until:
-            is_first = self._base_until == -math.inf
             self._base_before_s = self._base_now_s if now < self._base_until + BASE_KEPT_S else math.inf
             self._base_now_s = math.inf
             self._base_until = now + BASE_KEPT_S
-            if not is_first and not self.in_slow_start:
-                self._drain(now)
         self._base_now_s = min(self._base_now_s, round_trip_s)
 
-    def _drain(self, now: float) -> None:
-        """Shrink the window briefly, so that router queues drain and the RTT without queuing can be measured."""
-        self._drain_until = now + DRAIN_ROUND_TRIPS * (self.round_trip.smoothed_s or 0.0)
+    # Drains.
+
+    def _is_limited(self, round_trip_s: float, now: float) -> bool:
+        return self._limited_at >= now - 2 * round_trip_s
+
+    def _is_drain_due(self, now: float) -> bool:
+        has_queue = self._standing_s > self._unloaded_s + QUEUE_SUSPECT_S
+        return now >= self._drained_at + (self._drain_spacing_s if has_queue else BASE_KEPT_S)
+
+    def _request_drain(self, round_trip_s: float, now: float) -> None:
+        """A drain would only delay a sender that has room in its window."""
+        if self._drain is None and self._is_limited(round_trip_s, now):
+            self._drains.count += 1
+            self._join_drain(round_trip_s, now)
+
+    def _join_drain(self, round_trip_s: float, now: float) -> None:
+        """Take part in the latest drain, unless this sender has neither a queue nor a full window."""
+        self._drains_seen = self._drains.count
+        if round_trip_s > self._unloaded_s + QUEUE_SUSPECT_S or self._is_limited(round_trip_s, now):
+            self._drained_at = now
+            self._drain = _Drain(self.window, now, round_trip_s)
+
+    def _continue_drain(self, drain: _Drain, round_trip_s: float, now: float) -> None:
+        sent_at = now - round_trip_s
+        if sent_at < drain.began_at:  # a queue that was still growing takes longer to drain
+            drain.before_s = max(drain.before_s, round_trip_s)
+            return
+        self._is_full = False  # a drained queue is no reason to grow
+        drain.lowest_s = min(drain.lowest_s, round_trip_s)
+        if sent_at < drain.ends_at:
+            drain.answered_s = min(drain.answered_s, now - drain.began_at)
+            return
+        self._drain = None
+        has_stayed = drain.lowest_s - self.base_s >= FOREIGN_SHARE * (drain.before_s - self.base_s)
+        if drain.answered_s < drain.before_s / 2:  # it was a stall, and not a queue
+            self.window = max(self.window, drain.window)
+        elif has_stayed and drain.answered_s < math.inf:  # a drain of only retransmissions has measured nothing
+            self._foreign_s = min(drain.lowest_s, drain.before_s)
+            self._drain_spacing_s = 0.0
+            self.window = max(self.window, drain.window)
+            self.in_slow_start = True
+        else:
+            self._foreign_s = min(self._foreign_s, drain.lowest_s)
+            self._drain_spacing_s = min(2 * max(self._drain_spacing_s, now - drain.began_at), BASE_KEPT_S)
+
+    # Adjusting the window.
 
     def _slow_start(self, count: int, round_trip_s: float, now: float) -> None:
         """Grow the window by 50% per round trip.
@@ -242,21 +328,23 @@ class CongestionController:
         """
         if self._is_full:
             self.window = min(self.window + count / 2, WINDOW_MAX)
-        has_queue = round_trip_s > self.base_s * 9 / 8 + QUEUE_IGNORED_S
+        has_queue = round_trip_s > self._unloaded_s * 9 / 8 + QUEUE_IGNORED_S
         self._queued_samples = self._queued_samples + 1 if has_queue else 0
         if self._queued_samples >= STARTUP_SAMPLES:
             self.in_slow_start = False
-            self.window = max(self.window * (self.base_s + QUEUE_IGNORED_S) / round_trip_s, WINDOW_MIN)
-            self._drain(now)
+            self._request_drain(round_trip_s, now)
+            self.window = max(self.window * (self._unloaded_s + QUEUE_IGNORED_S) / round_trip_s, WINDOW_MIN)
 
     def _end_round(self, now: float) -> None:
         has_heavy_loss = self._shrink_on_heavy_loss()
-        has_long_queue = self.base_s + QUEUE_LONG_S < self._standing_s < math.inf
+        has_long_queue = self._unloaded_s + QUEUE_LONG_S < self._standing_s < math.inf
         if has_long_queue and (has_heavy_loss or now < self._overflow_until):
             self._overflow_until = now + OVERFLOW_S
         if has_heavy_loss:
             self.in_slow_start = False
         elif self._standing_s < math.inf and not self.in_slow_start:
+            if self._is_drain_due(now):
+                self._request_drain(self._standing_s, now)
             self._adjust_window()
         self._standing_s, self._is_full = math.inf, False
         self._round_ends = now + (self.round_trip.smoothed_s or RTO_INITIAL_S)
@@ -276,7 +364,7 @@ class CongestionController:
         return True
 
     def _adjust_window(self) -> None:
-        base_s = self.base_s + QUEUE_IGNORED_S
+        base_s = self._unloaded_s + QUEUE_IGNORED_S
         if self._standing_s > base_s:
             wanted = self.window * base_s / self._standing_s + QUEUE_SHARE * math.sqrt(
                 self.window / self._standing_s
@@ -300,7 +388,8 @@ class CongestionController:
         After sending, call `on_sent` with the number of chunks that were actually sent.
         """
         interval_s = max(self._interval_s(), 1e-6)
-        burst = min(max(BURST_MIN, BURST_S / interval_s), BURST_MAX)
+        burst_min = BURST_MIN if self._drain is None else 1  # a burst would refill the queue that has just drained
+        burst = min(max(burst_min, BURST_S / interval_s), BURST_MAX)
         self._credit = min(self._credit + max(0.0, now - self._credit_at) / interval_s, burst)
         self._credit_at = now
         return int(self._credit)

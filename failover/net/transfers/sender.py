@@ -13,6 +13,7 @@ from failover.net.transfers.congestion import (
     RTO_MAX_S,
     WINDOW_MAX,
     CongestionController,
+    Drains,
     RoundTripTime,
 )
 from failover.net.transfers.protocol import (
@@ -170,10 +171,11 @@ class Sender:
         emit: Callable[[bytes, float], bool],
         snapshot_done: Callable[[bool], None],
         counters: Counter[str],
+        drains: Drains,
     ) -> None:
         self._emit = emit
         self._snapshot_done = snapshot_done
-        self.controller = CongestionController()
+        self.controller = CongestionController(drains)
         self._counters = counters
         self._active: dict[int, Outgoing] = {}
         self._waiting: deque[tuple[bytes, Hashable]] = deque()
@@ -318,7 +320,7 @@ class Sender:
         self._in_flight -= fresh
         sample_s = now - sample_from if sample_from > -INFINITE else None
         self.controller.on_ack(fresh, sample_s, in_flight, now)
-        if sample_s is not None or now - newest_at < self.round_trip.timeout_s:
+        if sample_s is not None:
             self._backoff = 0
         self._rto_at = now + self._timeout_s() if self._in_flight else INFINITE
         for each in self._active.values():
@@ -392,6 +394,8 @@ class Sender:
                 return credit
             credit -= 1
             self._probes_due = max(0, self._probes_due - 1)
+        if self._in_flight >= room:
+            self.controller.on_window_full(now)
         if outgoing.awaits_final_ack and self._rto_at == INFINITE:
             self._rto_at = now + self._timeout_s()
         return credit

@@ -7,7 +7,8 @@ import itertools
 import math
 import random
 import statistics
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, field
 
 import pytest
 from hypothesis import given
@@ -15,10 +16,12 @@ from hypothesis import strategies as st
 
 from failover import Timing
 from failover.hosting.carrier import packets
-from failover.hosting.carrier.channel import Channel
+from failover.hosting.carrier.channel import FULL_SIZE, Channel
 from failover.hosting.carrier.outbox import DATAGRAMS_SIZE_MAX, Outbox, Reassembly
 from failover.hosting.carrier.packets import Frame, Kind
+from failover.net.transfers.congestion import WINDOW_MIN, Drains
 from failover.node.member_internals import STREAM_BODY_MAX, STREAM_OVERHEAD
+from tests.support.video import download_queue_s, video_queue_s
 
 
 @dataclass
@@ -31,21 +34,26 @@ class Wire:
     loss: float = 0.0
     duplication: float = 0.0
     bytes_per_s: float = math.inf
+    foreign_s: Callable[[float], float] = lambda now: 0.0
+    """The length of the queue that other traffic keeps, at a given time."""
     busy_until: float = 0.0
     sent_bytes: int = 0
+    drains: Drains = field(default_factory=Drains)
+    """The ends that send on one wire are on one computer."""
 
     def arrivals(self, size, now):
         self.sent_bytes += size + STREAM_OVERHEAD
         self.busy_until = max(self.busy_until, now) + (size + STREAM_OVERHEAD) / self.bytes_per_s
         copies = (self.rng.random() >= self.loss) + (self.rng.random() < self.duplication)
-        return [self.busy_until + self.delay_s + self.jitter_s * self.rng.random() for _ in range(copies)]
+        arrives_at = self.busy_until + self.foreign_s(now) + self.delay_s
+        return [arrives_at + self.jitter_s * self.rng.random() for _ in range(copies)]
 
 
 class End:
     def __init__(self, wire, bytes_per_s):
         self.wire = wire
         self.outbox = Outbox()
-        self.channel = Channel(1, self.outbox, bytes_per_s, 0.0)
+        self.channel = Channel(1, self.outbox, bytes_per_s, 0.0, wire.drains)
         self.reads = {}
         self.datagrams = []
         self.on_read = lambda data: None
@@ -196,6 +204,100 @@ def test_a_flood_fills_a_slow_upload_but_not_its_queue(kind, kbit_per_s, players
     assert min(received) > 0.4 * statistics.mean(received)
     assert statistics.median(queues_s) < 0.35
     assert max(queues_s) < Timing().promise_max_s / 2
+
+
+def push_states(network, pairs, size, seconds):
+    """Send 30 states a second through each tunnel, and return the latencies of those that arrive."""
+    latencies = []
+    for _, guest in pairs:
+        guest.on_read = lambda data: latencies.append(network.now - int.from_bytes(data) / 1e6)
+    for _ in range(30 * seconds):
+        for host, _ in pairs:
+            host.outbox.add(Frame(Kind.DATA, 1, int(network.now * 1e6).to_bytes(size)))
+        network.run(1 / 30)
+    return latencies
+
+
+def flood(network, pairs, upload, seconds):
+    """Keep each tunnel full, and return samples of the queue that this causes."""
+    queues_s = []
+    for _ in range(50 * seconds):
+        for host, _ in pairs:
+            if not host.outbox:
+                host.outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+        network.run(0.02)
+        queues_s.append(upload.busy_until - network.now)
+    return queues_s
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("foreign_s", [video_queue_s, download_queue_s])
+@pytest.mark.parametrize("delay_s", [0.001, 0.02])
+@pytest.mark.parametrize(("players", "size"), [(1, 2_000), (1, 10_000), (3, 2_000)])
+def test_a_foreign_queue_delays_a_game_only_by_its_own_length(foreign_s, delay_s, players, size):
+    network = Network()
+    rng = random.Random(5)
+    upload = Wire(rng, delay_s, bytes_per_s=2_500_000)
+    pairs = [network.connect(upload, Wire(rng, delay_s)) for _ in range(players)]
+    push_states(network, pairs, size, 2)
+    upload.foreign_s = foreign_s
+    push_states(network, pairs, size, 4)
+    assert max(push_states(network, pairs, size, 24)) < delay_s + 0.15 + 0.02
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("players", [1, 4, 10])
+def test_a_flood_fills_a_link_behind_a_foreign_queue_and_backs_off_from_its_own(players):
+    network = Network()
+    rng = random.Random(6)
+    upload = Wire(rng, 0.01, bytes_per_s=625_000)
+    pairs = [network.connect(upload, Wire(rng, 0.01)) for _ in range(players)]
+    flood(network, pairs, upload, 2)
+    upload.foreign_s = lambda now: 0.3
+    flood(network, pairs, upload, 6)
+    sent_before = upload.sent_bytes
+    flood(network, pairs, upload, 3)
+    assert upload.sent_bytes - sent_before > 0.6 * 3 * upload.bytes_per_s
+
+    upload.foreign_s = lambda now: 0.0
+    flood(network, pairs, upload, 12)
+    assert statistics.median(flood(network, pairs, upload, 10)) < 0.1
+
+
+@pytest.mark.slow
+def test_floods_to_many_players_do_not_take_each_others_queue_for_a_foreign_one():
+    """One tunnel's share of this queue is too small to show in a drain of its own."""
+    network = Network()
+    rng = random.Random(7)
+    upload = Wire(rng, 0.01, bytes_per_s=625_000)
+    pairs = [network.connect(upload, Wire(rng, 0.01)) for _ in range(16)]
+    flood(network, pairs, upload, 5)
+    smallest_windows_s = len(pairs) * WINDOW_MIN * FULL_SIZE / upload.bytes_per_s
+    assert max(flood(network, pairs, upload, 25)) < 1.5 * smallest_windows_s
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("size", "latency_max_s"), [(500, 0.3), (700, 1.0)])
+def test_a_sudden_queue_does_not_cause_lasting_retransmissions(size, latency_max_s):
+    """A download to a joiner raises the round trip far above the timeout that the idle link has taught."""
+    network = Network()
+    rng = random.Random(8)
+    upload = Wire(rng, 0.001, bytes_per_s=125_000)
+    *pairs, joiner = (network.connect(upload, Wire(rng, 0.001)) for _ in range(5))
+    push_states(network, pairs, size, 2)
+    for _ in range(16):
+        joiner[0].outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+    assert max(push_states(network, pairs, size, 15)) < latency_max_s
+
+
+@pytest.mark.slow
+def test_the_drain_after_a_stall_does_not_last_as_long_as_the_stall():
+    network = Network()
+    rng = random.Random(9)
+    upload = Wire(rng, 0.02, bytes_per_s=2_500_000)
+    pairs = [network.connect(upload, Wire(rng, 0.02))]
+    upload.foreign_s = lambda now: max(1.5 - now % 12, 0.0) if now > 12 else 0.0
+    assert max(push_states(network, pairs, 5_000, 44)) < 1.5 + 0.1
 
 
 def test_the_rate_is_bounded_on_a_fast_link():

@@ -15,7 +15,8 @@ from hypothesis import strategies as st
 from failover.hosting.carrier import packets
 from failover.hosting.carrier.packets import Frame, Kind
 from failover.hosting.carrier.pipe import CREDIT_WINDOW, Pipe
-from failover.hosting.carrier.tunnel import SILENCE_MAX_S, RemoteTunnel
+from failover.hosting.carrier.tunnel import DIRECT_BYTES_PER_S, SILENCE_MAX_S, RemoteTunnel
+from failover.net.transfers.congestion import Drains
 from tests.support.tiers import examples
 
 pytestmark = pytest.mark.only_on("linux", reason="only a Unix socket is readable as soon as it has been written")
@@ -24,7 +25,7 @@ pytestmark = pytest.mark.only_on("linux", reason="only a Unix socket is readable
 class Connection(ExitStack):
     """Joins two programs' sockets through a tunnel."""
 
-    def __init__(self, nursery, rng, loss=0.0, duplication=0.0, jitter_s=0.0):
+    def __init__(self, nursery, rng, loss=0.0, duplication=0.0, jitter_s=0.0, bytes_per_s=DIRECT_BYTES_PER_S):
         super().__init__()
         self.loss = loss
         self.tunnels = []
@@ -46,10 +47,10 @@ class Connection(ExitStack):
         async def step(tunnel):
             while not tunnel.is_closed:
                 await trio.sleep(0.25)
-                tunnel.step(0.25, is_relayed=False, sharers=1)
+                tunnel.step(0.25, is_relayed=False, sharers=DIRECT_BYTES_PER_S // bytes_per_s)
 
         for peer in (1, 0):
-            tunnel = RemoteTunnel(9, peer, send)
+            tunnel = RemoteTunnel(9, peer, send, Drains())
             ours, theirs = map(self.enter_context, socket.socketpair())
             ours.setblocking(False)
             self.tunnels.append(tunnel)

@@ -11,6 +11,7 @@ from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.loopback import bind_random_pair
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
+from failover.net.transfers.congestion import Drains
 from tests.support.waiting import DEADLINE_S
 
 BURST = [b"%d" % number for number in range(50)]
@@ -40,7 +41,13 @@ async def test_a_burst_crosses_in_a_few_turns_in_both_directions(nursery):
         client.setblocking(False)
         ports = Ports(announce, os.urandom)
         server_end = ServerEnd(
-            b"id", (LOOPBACK, server.port), ports, nursery, send_packets=None, is_open=lambda: True
+            b"id",
+            (LOOPBACK, server.port),
+            ports,
+            nursery,
+            send_packets=None,
+            drains=Drains(),
+            is_open=lambda: True,
         )
         client_end = ClientEnd((), os.urandom)
         client_end.use(server_end.connect_locally(b"Ada"))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import heapq
 import random
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -67,6 +68,8 @@ class Network:
         self.now = 1000.0
         self.delay_s, self.jitter_s, self.loss, self.duplicates = delay_s, jitter_s, loss, duplicates
         self.bytes_per_s, self.buffer_s = bytes_per_s, buffer_s
+        self.foreign_s: Callable[[float], float] = lambda now: 0.0
+        """The length of the queue that other traffic keeps on every path, at a given time."""
         self._free_at: dict[Address, float] = {}
         self.line: dict[Address, Address] = {}
         """Maps a sender to the address whose uplink it shares. Other senders each have their own, of
@@ -91,6 +94,7 @@ class Network:
         for _ in range(1 + (self.random.random() < self.duplicates)):
             self._sent += 1
             at = self._free_at[line] + self.delay_s + self.random.random() * self.jitter_s
+            at += self.foreign_s(self.now)
             heapq.heappush(self._queue, (at, self._sent, data, source, target))
 
     def queue_s(self, line: Address) -> float:

@@ -10,9 +10,10 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from failover.net.transfers.congestion import WINDOW_MAX, WINDOW_MIN, CongestionController
+from failover.net.transfers.congestion import WINDOW_MAX, WINDOW_MIN, CongestionController, Drains
 from tests.support.tiers import long
-from tests.unit.net.support.memory_network import Network, announcement, meet, pair
+from tests.support.video import download_queue_s
+from tests.unit.net.support.memory_network import Network, announcement, append, meet, pair
 
 MBIT = 125_000
 
@@ -184,6 +185,48 @@ def test_throughput_recovers_after_a_second_of_forty_percent_loss():
     assert line.run(2) > 0.88
 
 
+def start_download(line):
+    """Let a download begin once the sender has measured the idle link."""
+    line.send(50_000)
+    line.run(1)
+    line.alice.peers.snapshots_done.clear()
+    began = line.network.now - 2.5  # the queue is full by then
+    line.network.foreign_s = lambda now: download_queue_s(now - began) / 2  # it applies to both directions
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("round_trip_s", [0.002, 0.04])
+def test_a_snapshot_does_not_starve_behind_a_download(round_trip_s):
+    line = Line(20, round_trip_s)
+    start_download(line)
+    line.send(1_000_000)
+    line.run(4)
+    assert line.alice.peers.snapshots_done == [(line.receivers[0].member, True)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("round_trip_s", [0.002, 0.04])
+def test_large_saves_keep_up_behind_a_download(round_trip_s):
+    line = Line(20, round_trip_s)
+    start_download(line)
+    (bob,) = line.receivers
+    for number in range(1, 11):
+        line.alice.peers.send(bob.member, append(1, 300_000, start=number), line.network.now)
+        line.network.run(1)
+    assert len(bob.received()) == 10
+
+
+@pytest.mark.slow
+def test_snapshots_to_many_peers_back_off_from_the_queue_that_they_share():
+    line = Line(5, 0.020, buffer_s=1.0, others=16)
+    for number in range(line.others):
+        line.send(100_000_000, to=number)
+    line.run(5)
+    line.queues.clear()
+    assert line.run(20) > 0.85
+    assert line.queue_s(0.99) < 0.17  # their smallest windows together take 0.12 s
+
+
 def test_a_transfer_is_paced_and_sends_no_large_bursts():
     """A burst of 64 datagrams would overflow the small buffer of a consumer router."""
     line = Line(10, 0.040)
@@ -213,7 +256,7 @@ def round_trips(
 
 
 def test_the_window_grows_only_while_it_is_fully_used():
-    controller = CongestionController()
+    controller = CongestionController(Drains())
     for number in range(1000):
         controller.on_ack(1, 0.04, 1, number * 0.04)
     assert controller.window == 8
@@ -223,7 +266,7 @@ def test_the_window_grows_only_while_it_is_fully_used():
 
 @pytest.mark.slow
 def test_the_window_is_bounded():
-    controller = CongestionController()
+    controller = CongestionController(Drains())
     now = round_trips(controller, lambda _: 0.01, 50)
     assert controller.window == WINDOW_MAX
     round_trips(controller, lambda n: 0.02 * 1.05**n, 50, now)
@@ -231,7 +274,7 @@ def test_the_window_is_bounded():
 
 
 def test_heavy_loss_shrinks_the_window_to_the_amount_delivered():
-    controller = CongestionController()
+    controller = CongestionController(Drains())
     now = round_trips(controller, lambda _: 0.04, 12)
     before = controller.window
     controller.on_loss(int(before / 2))
@@ -242,14 +285,14 @@ def test_heavy_loss_shrinks_the_window_to_the_amount_delivered():
 
 
 def test_a_path_change_resets_the_round_trip_estimates():
-    controller = CongestionController()
+    controller = CongestionController(Drains())
     round_trips(controller, lambda _: 0.001, 5)
     controller.on_path_change()
     assert controller.base_s == float("inf") and controller.round_trip.smoothed_s is None
 
 
 def test_pacing_spreads_the_window_over_the_round_trip():
-    controller = CongestionController()
+    controller = CongestionController(Drains())
     round_trips(controller, lambda _: 0.1, 5)
     now, left = 10.0, 0
     while now < 10.1:

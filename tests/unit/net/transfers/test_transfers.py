@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from failover.net import frames
-from failover.net.transfers.congestion import WINDOW_MAX, RoundTripTime
+from failover.net.transfers.congestion import WINDOW_MAX, Drains, RoundTripTime
 from failover.net.transfers.protocol import (
     CONCURRENT_BATCHES_MAX,
     SNAPSHOT_SIZE_MAX,
@@ -305,7 +305,10 @@ def test_an_open_frame_blocked_by_batches_does_not_cause_a_busy_loop():
     """Found by simulation seed 25: the OPEN frame's deadline was in the past, and no tick advanced it."""
     emitted = []
     sender = Sender(
-        emit=lambda frame, now: emitted.append(frame) or True, snapshot_done=lambda done: None, counters=Counter()
+        emit=lambda frame, now: emitted.append(frame) or True,
+        snapshot_done=lambda done: None,
+        counters=Counter(),
+        drains=Drains(),
     )
     sender.send_snapshot(b"header", MemorySource(bytes(100_000)), 0.0)
     now = sender.deadline
@@ -319,7 +322,10 @@ def test_an_unanswered_open_frame_is_retransmitted_with_backoff():
     """Found by fuzzing: with a LAN's round-trip time of a millisecond, it was sent 100 times a second."""
     said = []
     sender = Sender(
-        emit=lambda frame, now: said.append(now) or True, snapshot_done=lambda done: None, counters=Counter()
+        emit=lambda frame, now: said.append(now) or True,
+        snapshot_done=lambda done: None,
+        counters=Counter(),
+        drains=Drains(),
     )
     for _ in range(50):
         sender.round_trip.sample(0.0005)
