@@ -24,7 +24,7 @@ DIRECT_BYTES_PER_S = 4_000_000
 RELAYED_BYTES_PER_S = 0.7 * RELAY_BYTES_PER_S
 """The rest of the relay's quota is left for heartbeats and saves."""
 SLOW_S = 2.0
-"""A link is the limit if frames have waited for this much longer than not, although it is delivering others."""
+"""A link is the limit if it delivers frames for this long, but never catches up with the waiting ones."""
 QUEUES_MAX = 1_000
 """Only a peer that keeps opening connections, and acknowledges nothing, leaves this many in the outbox."""
 
@@ -181,6 +181,8 @@ class RemoteTunnel(Tunnel):
         if not self.is_closed and self._is_open():
             if segments := self._channel.take_segments(trio.current_time()):
                 self._send_packets(self.peer, [*segments])
+            if not self._outbox and not self._channel.is_slow:
+                self._backlog_s = 0.0
             if self._timer.deadline != self._channel.deadline:
                 self._timer.deadline = self._channel.deadline
 

@@ -407,7 +407,8 @@ class Supervisor(OwnServer):
                 problem = HostUnavailable(host.name, reason.strip())
             if not notice and trio.current_time() < self._client.refused_at + NOTICE_S:
                 notice = f"The server on {host.name}'s computer is not accepting connections."
-            if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow:
+            # The tunnel leads to the former host until the log names the next server.
+            if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow and tunnel.peer == host.host:
                 notice = _describe_slow_link(host.name, is_relayed=tunnel.is_relayed)
             if not notice and link.has_slow_saves:
                 notice = SLOW_SAVES

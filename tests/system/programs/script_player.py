@@ -1,7 +1,8 @@
 """A player whose game has a server script. Usage: OPTIONS, a JSON object for `share_hosting`.
 
 It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
-and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME` and `wait SECONDS`.
+and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `wait SECONDS` and
+`limit BYTES_PER_S`.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ import threading
 
 from failover import FailoverError
 from failover.hosting import share_hosting
+from failover.hosting.carrier import tunnel
 from failover.hosting.script import supervisor
 
 
@@ -50,6 +52,8 @@ def obey(hosting):
             report("status", json.dumps(status))
         elif command == "wait":
             supervisor.WAIT_S = float(argument)
+        elif command == "limit":
+            tunnel.DIRECT_BYTES_PER_S = float(argument)
         elif command == "choose":
             hosting.prompt.find(argument).choose()
         else:

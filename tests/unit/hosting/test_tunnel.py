@@ -189,6 +189,20 @@ def test_only_a_link_that_is_the_limit_is_reported_as_slow():
     run(scenario, jitter_s=0.05, loss=0.15)
 
 
+def test_a_link_that_is_mostly_busy_but_keeps_up_is_not_reported_as_slow():
+    async def scenario(connection):
+        client, server = connection.programs
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(read, client, bytearray())
+            for _ in range(20):
+                await server.send(bytes(90_000))
+                await trio.sleep(1.1)
+                assert not any(each.is_slow for each in connection.tunnels)
+            nursery.cancel_scope.cancel()
+
+    run(scenario, bytes_per_s=100_000)
+
+
 @pytest.mark.virtual_time
 async def test_a_peer_that_ignores_flow_control_is_disconnected():
     pipe = Pipe(1, lambda frame: None)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
+from contextlib import suppress
 
 import pytest
 
@@ -92,6 +93,37 @@ def test_a_computer_whose_standby_has_failed_is_tried_if_no_other_can_serve(game
     ben.clients[-1].wait_until_closed()
     assert ben.ask("second") == ["first", "second"]
     assert ben.status()["host"] == "Ben"
+
+
+def test_a_new_host_that_awaits_its_standby_is_not_blamed_for_the_former_hosts_link(game, tmp_path):
+    held = tmp_path / "held"
+    wait_while_held = f"while os.path.exists({str(held)!r}):\n    time.sleep(0.05)\n"
+    ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, SERVE))
+    ben = game.start(
+        "Ben",
+        server=write_script(
+            tmp_path / "Ben", "print('standby', os.getpid(), flush=True)\n", wait_while_held, ATTACH, SERVE
+        ),
+    )
+    wait_until_hosting(ada, ben)
+    ben.type("limit 15000")
+    sock = ben.connect().socket
+    sock.setblocking(False)
+
+    def flood():
+        with suppress(BlockingIOError):
+            sock.send(bytes(20_000))
+        return "prompt: The game lags, because the connection to Ada is too slow" in ben.output
+
+    wait_for(flood, "the prompt about Ben's link")
+
+    held.touch()
+    since = len(ben.output)
+    os.kill(int(ben.expect(r"standby (\d+)")[1]), signal.SIGTERM)
+    ben.expect("standby", since)
+    ada.kill()
+    ben.expect("prompt: Waiting for the server on Ben's computer")
+    assert "connection to Ben" not in ben.output
 
 
 @pytest.mark.long
