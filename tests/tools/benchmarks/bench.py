@@ -32,6 +32,8 @@ class Sizes:
     idle_s: float = 15.0
     paced_s: float = 15.0
     scale_s: float = 8.0
+    shared_link_s: float = 24.0
+    joins: int = 7
     http_s: int = 5
     grown_commits: int = 300_000
     room_moves: int = 20_000
@@ -57,6 +59,8 @@ class Sizes:
             idle_s=2.0,
             paced_s=2.0,
             scale_s=1.0,
+            shared_link_s=2.0,
+            joins=1,
             http_s=1,
             grown_commits=20_000,
             room_moves=200,

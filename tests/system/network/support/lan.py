@@ -12,8 +12,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from tests.system.network.support.namespaces import Namespaces, inside, ip, realtime_prefix, run
+from tests.system.network.support.namespaces import Namespaces, inside, ip, realtime_prefix, run, set_kernel_values
 
+ROUTER = "10.77.0.254"
 HALVES = ("10.77.0.0/25", "10.77.0.128/25")
 """The two halves of the subnet. Routes for them are more specific than the subnet's route, so they override it."""
 
@@ -27,7 +28,7 @@ class Lan:
         """The bridge's own namespace, which keeps this computer's network unaffected."""
         self.namespaces: list[str] = []
         self.addresses = [f"10.77.0.{number}" for number in range(1, size + 1)]
-        self._unused = iter(range(size + 1, 255))
+        self._unused = iter(range(size + 1, 254))
 
     def open(self) -> None:
         """Create the namespaces and connect them to the bridge."""
@@ -65,6 +66,26 @@ class Lan:
         run("tc", "-n", self.namespaces[number], "qdisc", "replace", "dev", "eth0", *shaper)
         run("tc", "-n", self._switch, "qdisc", "replace", "dev", f"port{number}", *shaper)
         self._filter_input(number, "lossy", f'iifname "eth0" numgen random mod 100 < {loss_percent} drop')
+
+    def limit_upload(self, number: int, *, kbit_per_s: int, queue_ms: int) -> None:
+        """Limit the bandwidth from a member, with a router's queue of this length."""
+        shaper = f"root tbf rate {kbit_per_s}kbit burst 2kb latency {queue_ms}ms".split()
+        run("tc", "-n", self.namespaces[number], "qdisc", "replace", "dev", "eth0", *shaper)
+
+    def limit_download(self, number: int, *, kbit_per_s: int, queue_ms: int) -> None:
+        """Limit the bandwidth to a member, with a router's queue of this length."""
+        shaper = f"root tbf rate {kbit_per_s}kbit burst 16kb latency {queue_ms}ms".split()
+        run("tc", "-n", self._switch, "qdisc", "replace", "dev", f"port{number}", *shaper)
+
+    def route(self, number: int, to: int) -> None:
+        """Route a member's packets for another through the switch, instead of bridging them.
+
+        Linux shows a bridged TCP sender its packets in the switch's queue, which no server on the internet sees.
+        """
+        ip(self._switch, f"addr replace {ROUTER}/24 dev br0")
+        redirects = {f"net.ipv4.conf.{each}.send_redirects": 0 for each in ("all", "br0")}
+        set_kernel_values(self._switch, {"net.ipv4.ip_forward": 1, **redirects})
+        ip(self.namespaces[number], f"route add {self.addresses[to]} via {ROUTER}", "link set eth0 gso_max_segs 1")
 
     def change_address(self, number: int) -> None:
         """Give a member an address that has not been used, as a DHCP server may after a reconnection."""
