@@ -211,7 +211,7 @@ class Hosting:
 
         It stays the same while the game is open. A connection belongs to one server, so reconnect when it closes.
         After a few seconds without a server, connections are closed at once, and `prompt` explains why. Once
-        the game is closed, as after a kick, they are refused.
+        the game is closed, as after a kick, no connection reaches a server.
         """
         raise _NoAddress('only share_hosting(..., server="server.py") has an address; otherwise, use host_address')
 

@@ -132,7 +132,7 @@ def test_silence_that_is_reported_as_the_end_of_a_split_is_found(monkeypatch, tr
 def test_a_repeated_question_is_found(monkeypatch, trial):
     play_apart(trial, 10)
     after = Interruption.after
-    monkeypatch.setattr(Interruption, "after", lambda *args: replace(after(*args), _declined=frozenset()))
+    monkeypatch.setattr(Interruption, "after", lambda *args: replace(after(*args), _declined=()))
     trial.lose_wifi(trial.friends[1])
     trial.settle(10)
     trial.regain_wifi(trial.friends[1])

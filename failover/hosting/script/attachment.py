@@ -149,7 +149,8 @@ class ServerHost(ABC):
         assigns the variables that `stored` names.
 
         Raises:
-            WrongVersion: This program cannot read the save, which is left unchanged.
+            WrongVersion: This program cannot read the save, which is left unchanged. In a game, the process is
+                ended instead, and the players see why.
         """
         with self._keeper.lock:
             try:
@@ -170,7 +171,7 @@ class ServerHost(ABC):
 
         Raises:
             UsageError: The world is None, cannot be stored or exceeds 10 MB, or the script has not called `load`.
-                This also ends the server, and the players see why.
+                In a game, the process is ended instead, and the players see why.
         """
         self._check_process("save")
         with self._keeper.lock:  # no other thread may save between a failure and its report

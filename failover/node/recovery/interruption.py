@@ -93,7 +93,7 @@ class Interruption:
     """Increases when a quorum loss begins or ends, or either copy is replaced. That voids all earlier choices."""
     has_other_ended: bool = False
     """Whether a server script has ended the first copy in `split`. Set it with `dataclasses.replace`."""
-    _declined: frozenset[Generation | None] = field(default=frozenset(), repr=False, compare=False)
+    _declined: tuple[Generation | None, ...] = field(default=(), repr=False, compare=False)
     """The other copies for which `is_kept` was true when they last came first in `split`."""
 
     @property
@@ -173,11 +173,11 @@ class Interruption:
         is_same_pause = status.is_quorum_lost == self.is_quorum_lost
         if is_same_split and is_same_pause and not isinstance(event, GenerationBegan | Stopped):
             return status
-        declined = self._declined - {self.other_generation}
-        if self.is_kept:
-            declined |= {self.other_generation}
+        declined = tuple(each for each in self._declined if each != self.other_generation)
         if isinstance(event, Stopped):
-            declined = frozenset()
+            declined = ()
+        elif self.is_kept and self.split:
+            declined += (self.other_generation,)
         is_kept = status.other_generation in declined
         return replace(status, episode=self.episode + 1, is_kept=is_kept, _declined=declined)
 
