@@ -120,6 +120,8 @@ class Peers:
         """This member's ID, which is its public key."""
         self.counters = self._context.counters
         """How many datagrams and messages were dropped, by reason."""
+        self.drains = self._context.drains
+        """Shared by the congestion controllers of all transfers and carried connections."""
         self.relay_server: RelayClient | None = None
         """This member's registration with the relay server, or None if it uses no relay server."""
         if relay is not None:

@@ -108,7 +108,7 @@ class MemberInternals:
     @property
     def drains(self) -> Drains:
         """What this member's congestion controllers share."""
-        return self._parts.engine.with_peers(lambda peers, _: peers.unreliable.drains)
+        return self._parts.engine.with_peers(lambda peers, _: peers.drains)
 
     def has_exited(self, member: MemberId) -> bool:
         """Return whether an exit notice has proved that a member's latest known process has ended."""

@@ -18,6 +18,7 @@ from failover.net.peer.timings import NetTimings
 from failover.net.peer.unreliable_rate import UnreliableRate
 from failover.net.rate_limit import TokenBucket
 from failover.net.secrets import Secrets
+from failover.net.transfers.congestion import Drains
 from failover.net.transfers.incoming import UnfinishedSnapshots
 from failover.net.transfers.protocol import OpenSink
 from failover.net.transfers.receiver import Budget
@@ -113,6 +114,7 @@ class NetContext:
     counters: Counter[str] = field(default_factory=Counter)
     unreliable: UnreliableRate = field(init=False)
     unreadable_log: RateLimitedLog = field(default_factory=RateLimitedLog)
+    drains: Drains = field(default_factory=Drains)
     budget: Budget = field(default_factory=Budget)
     unfinished: UnfinishedSnapshots = field(default_factory=UnfinishedSnapshots)
     inbox: list[tuple[MemberId, object]] = field(default_factory=list)

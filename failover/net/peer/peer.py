@@ -106,7 +106,7 @@ class Peer:
             emit=self.emit,
             snapshot_done=lambda done: context.snapshots_done.append((member, done)),
             counters=context.counters,
-            drains=context.unreliable.drains,
+            drains=context.drains,
         )
         self.receiver = Receiver(
             emit=self.emit,

@@ -14,7 +14,6 @@ from failover.ids import MemberId
 from failover.net.datagram import HEADER_SIZE, TAG_SIZE
 from failover.net.frames import Unreliable
 from failover.net.rate_limit import TokenBucket
-from failover.net.transfers.congestion import Drains
 
 OVERHEAD_SIZE = HEADER_SIZE + TAG_SIZE + 28
 """The bytes that a datagram adds to its frame: the DATA header and tag, and the UDP and IPv4 headers."""
@@ -45,7 +44,7 @@ def bucket_of(bytes_per_s: float) -> TokenBucket:
 class UnreliableRate:
     """Rate limits the outgoing unreliable messages of one member, and holds the callback for incoming ones."""
 
-    __slots__ = ("_all", "_buckets", "_counters", "_peer_rate", "_rotation", "drains", "received")
+    __slots__ = ("_all", "_buckets", "_counters", "_peer_rate", "_rotation", "received")
 
     def __init__(self, counters: Counter[str]) -> None:
         self._counters = counters
@@ -53,8 +52,6 @@ class UnreliableRate:
         self._rotation = 0
         self.received: Received = lambda member, item: None
         """Called with the sender and the frame as soon as an unreliable message arrives from a member."""
-        self.drains = Drains()
-        """Carried connections bypass the rate limit, and instead share this with the transfers to all peers."""
         self.limit(0, 0)
 
     def limit(self, peer_bytes_per_s: float, all_bytes_per_s: float) -> None:
