@@ -577,6 +577,8 @@ class Peer:
         handshake took place.
         """
         self.close()
+        if self.is_foreign:  # its datagrams must not now count as signs of life in this generation
+            self.last_received_at = None
         self.is_foreign = False
         self._queue.clear()
         self._unanswered_since = self._probe_at = INFINITE

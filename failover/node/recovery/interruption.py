@@ -10,7 +10,16 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
 
 from failover.errors import Superseded
-from failover.events import Event, GenerationBegan, GenerationMet, HostChanged, QuorumLost, QuorumRegained, Stopped
+from failover.events import (
+    Event,
+    GenerationBegan,
+    GenerationMet,
+    HostChanged,
+    MemberConnected,
+    QuorumLost,
+    QuorumRegained,
+    Stopped,
+)
 from failover.ids import Generation
 from failover.node.recovery.prompt import Choice, ChoiceName, Prompt, Result
 
@@ -83,18 +92,21 @@ class Interruption:
     outage: Outage = field(default_factory=Outage)
     """The latest details, with the countdown in whole seconds. They matter only while `is_paused`."""
     split: tuple[GenerationMet, ...] = ()
-    """The members that have their own copy of the game. Those whose copy is running come first."""
+    """The members that have their own copy of the game. Running copies come first, and among them, new ones."""
     is_kept: bool = False
-    """Whether the player has chosen this copy over the first in `split`. Set it with `dataclasses.replace`.
+    """Whether the player has chosen to keep this copy of a split game. Set it with `dataclasses.replace`.
 
-    The choice is remembered, and applies again if that copy reappears.
+    The choice is remembered for the copies in `split`, and applies again if one of them reappears.
     """
     episode: int = 0
     """Increases when a quorum loss begins or ends, or either copy is replaced. That voids all earlier choices."""
     has_other_ended: bool = False
     """Whether a server script has ended the first copy in `split`. Set it with `dataclasses.replace`."""
-    _declined: tuple[Generation | None, ...] = field(default=(), repr=False, compare=False)
-    """The other copies for which `is_kept` was true when they last came first in `split`."""
+    _declined: tuple[bytes, ...] = field(default=(), repr=False, compare=False)
+    """The ids of the generations over which the player has kept this copy, and of their members.
+
+    A copy that continues alone gets a new generation, but its members identify it until they join this one.
+    """
 
     @property
     def is_paused(self) -> bool:
@@ -168,18 +180,33 @@ class Interruption:
 
     def after(self, event: Event) -> Interruption:
         """Return the status after one of the member's events."""
-        status = self._with_event(event)
+        status = self._with_event(event)._with_declined(self._declined_after(event))
         is_same_split = status.other_generation == self.other_generation
         is_same_pause = status.is_quorum_lost == self.is_quorum_lost
         if is_same_split and is_same_pause and not isinstance(event, GenerationBegan | Stopped):
             return status
-        declined = tuple(each for each in self._declined if each != self.other_generation)
-        if isinstance(event, Stopped):
-            declined = ()
-        elif self.is_kept and self.split:
-            declined += (self.other_generation,)
-        is_kept = status.other_generation in declined
-        return replace(status, episode=self.episode + 1, is_kept=is_kept, _declined=declined)
+        return replace(status, episode=self.episode + 1)
+
+    def _declined_after(self, event: Event) -> set[bytes]:
+        """Add to `_declined` what the program has done with `is_kept` since the previous event."""
+        declined = set(self._declined)
+        if self.split and self.is_kept != (self.other_generation in declined):
+            ids = {*(each.generation for each in self.split), *(each.member for each in self.split)}
+            declined = declined | ids if self.is_kept else declined - ids
+        match event:
+            case GenerationMet(is_split=True) if event.generation in declined or event.member in declined:
+                return declined | {event.generation, event.member}
+            case MemberConnected() | GenerationMet(ended_by="rejoin"):
+                return declined - {event.member}
+            case Stopped():
+                return set()
+            case _:
+                return declined
+
+    def _with_declined(self, declined: set[bytes]) -> Interruption:
+        split = sorted(self.split, key=lambda each: (not each.has_host, each.generation in declined))
+        is_kept = bool(split) and split[0].generation in declined
+        return replace(self, split=tuple(split), is_kept=is_kept, _declined=tuple(sorted(declined)))
 
     def _with_event(self, event: Event) -> Interruption:
         match event:
@@ -192,7 +219,7 @@ class Interruption:
                 split = [each for each in self.split if each.member != event.member]
                 if event.is_split:
                     split.append(event)
-                return replace(self, split=tuple(sorted(split, key=lambda each: not each.has_host)))
+                return replace(self, split=tuple(split))
             case Stopped():
                 return replace(self, split=(), outage=replace(self.outage, can_continue=False))
             case _:
@@ -232,6 +259,8 @@ def describe_split_end(event: Event) -> str:
             return f"{event.name}'s game is paused."
         case Stopped(error=Superseded()):
             return "You are joining the other game."
+        case Stopped():
+            return "You are leaving this game."
         case _:
             return NOT_SPLIT
 

@@ -147,7 +147,7 @@ class Connectivity:
         was_split = bool(self.split)
         self._set_status(status)
         if was_split and not self.split:
-            self._notifier.announce(SplitEnded()._reword(describe_split_end(event)))
+            self._notifier.announce(SplitEnded()._reword(self._describe_split_end(event)))
         match event:
             case failover.HostChanged():
                 self._latest_host = event
@@ -162,6 +162,13 @@ class Connectivity:
                 self._last_met = (event.name,)
             case failover.Stopped():
                 self._outages = None
+
+    def _describe_split_end(self, event: failover.Event) -> str:
+        match event:
+            case GenerationMet(ended_by="rejoin") if self._search.answers.has_found(event.generation):
+                return f"{event.name} has left the other game."  # but a player who joined only that one has not
+            case _:
+                return describe_split_end(event)
 
     def on_slow_rejoin(self) -> None:
         """Report a pause while the member is waiting to be admitted to the other copy of the game."""

@@ -51,6 +51,7 @@ async def test_the_older_copy_names_the_player_who_has_the_newer_one(party, orde
         assert offer(ben) is None and ben.room.prompt.text.endswith(ASK_CYN)
         await trio.sleep(0.5)
     assert str(ben.seen(Paused)[-1]).endswith(ASK_CYN)
+    assert str(cyn.seen(Paused)[-1]).endswith("Ben is also waiting for the game to continue.")
     assert cyn.room.player.id not in peers_of(ben)
     with pytest.raises(Refused, match=ASK_CYN):
         await ben.room.continue_alone()
@@ -68,6 +69,17 @@ async def test_the_choice_returns_when_that_player_stops_answering(party):
     assert offer(ben) is not None and "Cyn has" not in ben.room.prompt.text
     await offer(ben).choose()
     await check_play_together([ben], ["Ben"])
+
+
+async def test_the_choice_returns_while_that_players_disk_is_full(party):
+    ben, cyn = await meet_without_ada(party)
+    cyn.disk.fill()
+    try:
+        offer(cyn).choose()  # the first write reveals it
+        await trio.sleep(6)
+        assert offer(cyn) is None and offer(ben) is not None
+    finally:
+        cyn.disk.repair()
 
 
 async def test_a_peer_that_cannot_prove_the_key_takes_no_choice_away(party, monkeypatch):

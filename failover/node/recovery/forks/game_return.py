@@ -10,7 +10,7 @@ from functools import partial
 from failover.encoding.displayed_text import displayed_name
 from failover.events import GenerationMet
 from failover.ids import Generation, MemberId, mutable
-from failover.messages import InquiryAnswer, JoinAccepted, LineageWithLogEnds, Standing
+from failover.messages import InquiryAnswer, JoinAccepted, LineageWithLogEnds, Standing, Waiting
 from failover.net.secrets import Secrets
 from failover.node.bootstrap.join_client import store_secrets
 from failover.node.bootstrap.rejoin import RejoinAsJoiner
@@ -125,9 +125,15 @@ class GameReturn:
         return peer.is_verified and peer.is_newer and is_stranger and waited_s < ROUTE_TIMEOUT_S
 
     def on_waiting(self, sender: MemberId) -> None:
-        """Handle the `Waiting` message that follows the answer of a paused room."""
-        if sender in self._answered:
+        """Handle the `Waiting` message that follows the answer of a paused room, and return it if it matters."""
+        if (peer := self._answered.get(sender)) is not None:
             self._waiting_at[sender] = self._context.loop.clock()
+            if self._is_newer_stranger(peer) and self._meetings.no_quorum_s is not None:
+                self._context.loop.with_peers(lambda peers, now: peers.send_as_joiner(sender, Waiting(None), now))
+
+    def has_found(self, generation: Generation) -> bool:
+        """Return whether any peer is answering from a generation."""
+        return any(each.generation == generation for each in self._answered.values())
 
     def has_answered(self, member: MemberId) -> bool:
         """Return whether a peer has reported this member's standing."""

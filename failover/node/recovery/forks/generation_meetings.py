@@ -6,7 +6,6 @@ messages and `Lineage` messages, from which `histories` computes what this membe
 
 from __future__ import annotations
 
-import math
 from dataclasses import replace
 from functools import partial
 from typing import NoReturn
@@ -49,9 +48,9 @@ class _Meeting:
     theirs: Lineage
     began_at: float
     heard_at: float
+    blocked_at: float
+    """When play last kept a member from joining a side that has a host, or may have."""
     timers: MeetingTimers = MeetingTimers()
-    blocked_at: float = -math.inf
-    """When play last kept a member from joining a side that has a host."""
     is_joining: bool = False
     """Whether the peer has asked to join this member's generation since it last reported its own."""
     sent: Side | None = None
@@ -169,7 +168,7 @@ class GenerationMeetings:
             return
         now, known = self._loop.clock(), self._meetings.get(sender)
         if known is None or known.generation != lineage.line[0].generation or now - known.heard_at > EXPIRY_S:
-            self._meetings[sender] = _Meeting(lineage, now, now, reported=known.reported if known else None)
+            self._meetings[sender] = _Meeting(lineage, now, now, now, reported=known.reported if known else None)
             self._context.lifecycle.notify_status()
         elif isinstance(lineage, type(known.theirs)):  # a peer may also send the older forms, which say less
             known.theirs, known.heard_at = lineage, now
@@ -217,10 +216,11 @@ class GenerationMeetings:
     def _on_absent(self, member: MemberId, meeting: _Meeting, *, is_connected: bool) -> None:
         """End a reported split, because the peer has stopped or has joined this generation."""
         meeting.timers = meeting.timers.interrupted()
-        is_in_transit = meeting.is_joining and self._loop.clock() - meeting.heard_at <= EXPIRY_S
         if (last := meeting.reported) is not None and last.is_split:
+            meeting.blocked_at = now = self._loop.clock()
             event = self.end_of(last)
-            if event.ended_by == "rejoin" or not is_in_transit:
+            # A fork or a restart on either side drops the connection for a moment, and so does a rejoin.
+            if event.ended_by == "rejoin" or now - meeting.heard_at > EXPIRY_S:
                 self._report(meeting, event)
         if is_connected:
             self._send(member)
@@ -229,7 +229,7 @@ class GenerationMeetings:
         """Return the event that ends a split with a peer that no longer reports another generation."""
         peer = split.member
         is_reachable = self._engine.is_connected(peer) or self._directory.is_present(peer)
-        has_joined = is_reachable and peer not in self._foreign_peers()
+        has_joined = is_reachable and peer in self._engine.view.members and peer not in self._foreign_peers()
         event = GenerationMet(peer, split.generation, split.index, has_host=False, name=split.name)
         return replace(event, ended_by="rejoin" if has_joined else "silence")
 
@@ -246,7 +246,8 @@ class GenerationMeetings:
             meeting.sent = facts.ours
             self._send(member, meeting.theirs, facts.ours.has_played, comparison.matched)
         if decision.report is not Report.NOT_YET:
-            name = self._directory.info(member).sanitized().name
+            last_name = meeting.reported.name if meeting.reported is not None else ""
+            name = self._directory.info(member).sanitized().name or last_name  # a removal deletes the name
             index = comparison.shared.index
             # A split outlasts a fork on either side, and an election while the other side is paused.
             was_split = meeting.reported is not None and meeting.reported.is_split

@@ -99,6 +99,8 @@ class Continuation:
         if advice := self._advice():
             ahead = (*self._names(self._newer_since), *self._answers.newer_strangers)
             return replace(outage, can_continue=False, advice=advice, ahead=ahead)
+        if waiting := [peer for peer in self._fresh_reports() if not self._meetings.is_in_contact(peer)]:
+            outage = replace(outage, advice=_describe_waiting(self._names(waiting)))
         if self._newer_since:  # that log may have the entries that this one is known to lack
             outage = replace(outage, lost_entries=0)
         return replace(outage, ahead=self._names(unknown))
@@ -124,7 +126,7 @@ class Continuation:
 
     def on_inquiry(self, sender: MemberId) -> None:
         """Show that a player could continue here. The peer's log may be too old to list this member."""
-        if self._is_paused and self._takes_part and self._meetings.is_relative(sender):
+        if self._is_paused and self._can_continue and self._meetings.is_relative(sender):
             self._context.loop.with_peers(lambda peers, now: peers.send_to_joiner(sender, Waiting(None), now))
 
     async def serve(self, fork: Callable[[], Awaitable[object]]) -> NoReturn:
@@ -240,6 +242,10 @@ class Continuation:
         return self._is_leaderless and self._engine.view.quorum_loss is not None
 
     @property
+    def _can_continue(self) -> bool:
+        return self._takes_part and not self._context.lifecycle.storage_error and not self._advice()
+
+    @property
     def _is_leaderless(self) -> bool:
         return self._engine.view.leader is None and self._meetings.is_settled
 
@@ -258,7 +264,7 @@ class Continuation:
         return [each for each in connected if each not in excluded]
 
     def _report(self) -> None:
-        if self._takes_part and not self._context.lifecycle.storage_error and not self._advice():
+        if self._can_continue:
             self._context.loop.with_peers(self._send_report)
 
     def _send_report(self, peers: Peers, now: float) -> None:
@@ -270,6 +276,11 @@ class Continuation:
 
     def _names(self, peers: Iterable[MemberId]) -> tuple[str, ...]:
         return tuple(self._directory.info(each).sanitized().name or UNNAMED for each in peers)
+
+
+def _describe_waiting(names: tuple[str, ...]) -> str:
+    verb = "is" if len(names) == 1 else "are"
+    return f"{' and '.join(names)} {verb} also waiting for the game to continue."
 
 
 def _ask_to_continue(names: tuple[str, ...]) -> str:

@@ -60,7 +60,7 @@ class Splits:
             return
         is_steady = self.evening.now - max(ours.healthy_since, theirs.healthy_since) > STEADY_S
         has_excuse = ("reached" in text and not is_steady) or ("paused" in text and not other.is_playing)
-        if not has_excuse and "You are joining" not in text:
+        if not has_excuse and not text.startswith("You are") and "has left" not in text:
             self.claims.append((friend, other, ours, theirs))
 
     def find_doubts(self):
