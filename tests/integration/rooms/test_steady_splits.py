@@ -98,6 +98,26 @@ async def test_a_kick_does_not_count_as_a_reunion(sides):
     assert endings(ben) == endings(cyn) == ["Ada's game can no longer be reached."]
 
 
+async def test_a_player_who_is_kicked_in_a_strangers_copy_does_not_read_that_it_is_paused(party):
+    ada, ben = await party.match(Table, ("Ada", "Ben"))
+    await ben.room.send(Diary.write, "shared")
+    ben.turn_wifi_off()
+    await ada.until(lambda room: room.is_paused)
+    await ada.room.continue_alone()
+    cyn = await party.open(Table, "Cyn", ada.room.ticket)
+    await trio.sleep(3)
+    await ada.close()
+    await cyn.room.send(Diary.write, "apart")
+    await ben.room.continue_alone()
+    await ben.room.send(Diary.write, "apart")
+    ben.turn_wifi_on()
+    await ben.until(lambda room: room.is_split)
+    cyn.seen()
+    await cyn.room.kick("Ben")
+    await trio.sleep(10)
+    assert endings(ben) == ["Cyn's game can no longer be reached."]
+
+
 async def test_the_game_is_not_called_whole_while_a_newcomer_stays_in_the_other_copy(party, sides):
     ada, ben, _ = sides
     await party.open(Table, "Dev", ada.room.ticket)

@@ -221,15 +221,16 @@ class GameReturn:
         answered = self._answered.values()
         verified = {each.member for each in answered if each.is_verified and each.generation == peer.generation}
         is_outranked = bool(verified) and not peer.is_verified
+        is_asking = peer.step is Step.ASK  # the question must not vanish until a meeting repeats it
         return AnswerFacts(
             standing=peer.standing,
             is_verified=peer.is_verified,
             is_typed=peer.route.is_typed,
             is_same_generation=peer.generation == self._engine.generation,
-            has_better_contact=is_outranked or self._meetings.is_meeting(peer.generation),
+            has_better_contact=is_outranked or (self._meetings.is_meeting(peer.generation) and not is_asking),
             are_all_there=verified >= {*self._directory.members, *self._directory.former},
             answered_s=now - peer.since,
-            is_asking=peer.step is Step.ASK,
+            is_asking=is_asking,
         )
 
     def _set_step(self, peer: _Answered, step: Step) -> None:
@@ -253,8 +254,8 @@ class GameReturn:
                 is_verified=peer.is_verified,
                 kicked=kicked,
             )
-            is_gone = not self._inquiries.is_answering(peer.member)
-            self._context.events.put(self._meetings.end_of(event) if is_gone else event)
+            is_paused = self._inquiries.is_answering(peer.member) and not peer.lineage.has_host
+            self._context.events.put(event if is_split or is_paused else self._meetings.end_of(event))
 
     def _report_exclusion(self, route: Route, cause: str) -> None:
         self.is_turned_away |= route.is_typed

@@ -82,7 +82,7 @@ class Promises:
         self.evening = evening
         self.memories = defaultdict(Memory)
         self.kicks = []
-        self.splits = Splits(evening)
+        self.splits = Splits(evening, self.was_kicked)
         self.doubts = {}
         """When each current doubt arose. The script clears this when it injects a fault."""
         evening.on_frame = self.check

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from failover.node.recovery.forks.generation_meetings import EXPIRY_S
 from failover.rooms import Split, SplitEnded
+from tests.simulation.support.evenings.people import Friend
 
 ANSWER_S = 0.5
 STEADY_S = EXPIRY_S + 3.0
@@ -29,14 +30,25 @@ class Stay:
     kept: set[bytes] = field(default_factory=set)
 
 
+@dataclass
+class Claim:
+    """A `SplitEnded` event that was shown while the other friend was still in another copy."""
+
+    friend: Friend
+    other: Friend
+    ours: Stay
+    theirs: Stay
+    text: str
+
+
 class Splits:
     """A part of `Promises`."""
 
-    def __init__(self, evening):
+    def __init__(self, evening, was_kicked):
         self.evening = evening
+        self.was_kicked = was_kicked
         self.stays = {}
         self.claims = []
-        """Each friend who was told that a split is over, with the other friend and both of their stays."""
 
     def keep(self, friend):
         self.evening.world.trace(f"{friend} keeps this game")
@@ -56,12 +68,12 @@ class Splits:
     def _on_end(self, friend, other, text):
         ours = self._stay(friend)
         theirs = self._stay(other)
-        if theirs.generation in (None, ours.generation):
+        if theirs.generation in (None, ours.generation) or text.startswith("You are") or "has left" in text:
             return
         is_steady = self.evening.now - max(ours.healthy_since, theirs.healthy_since) > STEADY_S
-        has_excuse = ("reached" in text and not is_steady) or ("paused" in text and not other.is_playing)
-        if not has_excuse and not text.startswith("You are") and "has left" not in text:
-            self.claims.append((friend, other, ours, theirs))
+        is_cut_off = not is_steady or self.was_kicked(friend) or self.was_kicked(other)
+        if not ("reached" in text and is_cut_off):
+            self.claims.append(Claim(friend, other, ours, theirs, text))
 
     def find_doubts(self):
         """Yield what is wrong now, each with the time for which it may last."""
@@ -69,9 +81,13 @@ class Splits:
             stay = self._stay(friend)
             if can_keep(friend) and _other_generation(friend) in stay.kept:
                 yield f"a question is repeated: {friend} has kept this game, but has been asked", ANSWER_S
-        for friend, other, ours, theirs in self.claims:
-            if self.stays[friend] is ours and self.stays[other] is theirs:
-                yield f"the end of a split was false: {friend} and {other} have stayed in their copies", STEADY_S
+        self.claims = [each for each in self.claims if not self._has_come_true(each)]
+        for claim in self.claims:
+            yield f"the end of a split was false: {claim.friend} has read {claim.text!r}", STEADY_S
+
+    def _has_come_true(self, claim):
+        has_moved = self.stays[claim.friend] is not claim.ours or self.stays[claim.other] is not claim.theirs
+        return has_moved or ("paused" in claim.text and not claim.other.is_playing)
 
     def _stay(self, friend):
         member = friend.process.member if friend.room is not None else None
