@@ -53,6 +53,22 @@ async def test_both_players_learn_whose_disk_is_full(party, game, is_host):
     assert announcements(other) == [blames(f"{full.room.player.name}'s computer"), str(Resumed())]
 
 
+async def test_a_former_host_with_a_full_disk_learns_that_the_next_one_has_a_full_disk_too(party):
+    laptops = await party.match(Diary)
+    [first] = [each for each in laptops if each.room.is_host]
+    first.disk.fill()
+    await first.room.send(Diary.write, "committed by the others")
+    await first.until(lambda room: room.host_name not in ("", room.player.name))
+    [second] = [each for each in laptops if each.room.player.name == first.room.host_name]
+    second.disk.fill()
+    pending = first.room.send(Diary.write, "pending")
+    await trio.sleep(5)
+    assert announcements(first) == [blames("this computer")]
+    first.disk.repair()
+    second.disk.repair()
+    await pending
+
+
 async def test_a_disk_that_hangs_is_named_too(party):
     ada, ben = await party.match(Looping, TWO)
     ben.disk.hang()

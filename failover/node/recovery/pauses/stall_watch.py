@@ -131,6 +131,7 @@ class StallWatch:
         committed = max(log.commit_index, log.leader_commit_index)
         # A member that rejoins stops its engine, and then waits for a write.
         is_waiting = log.last_index > committed or engine.view.host is None or engine.is_stopped
+        is_waiting |= self._may_miss_entries()
         # A quorum loss explains itself, and the election that ends it must get the full time.
         is_quorum_lost = engine.view.quorum_loss is not None and not self.failing_voters
         self._committed.record(committed, step_s, is_pending=is_waiting and not is_quorum_lost)
@@ -147,6 +148,13 @@ class StallWatch:
             for member in sorted(engine.view.members - {self._context.me}):
                 if engine.is_connected(member):
                     self._context.loop.send(member, DiskFailing())
+
+    def _may_miss_entries(self) -> bool:
+        """Return whether a stall could go unseen, because a new leader sends a full disk no further entries."""
+        if not (self.is_disk_failing and self.failing_voters):
+            return False
+        working = _voters(self._engine) - {self._context.me, *self.failing_voters}
+        return not all(each.has_quorum(working) for each in self._engine.view.memberships)
 
     def _awaits_host(self, log: CoreStatus) -> bool:
         """Return whether this member has lost its host, and has applied no entry from the next one."""
