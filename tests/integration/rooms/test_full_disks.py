@@ -60,6 +60,7 @@ async def test_a_former_host_with_a_full_disk_learns_that_the_next_one_has_a_ful
     await first.room.send(Diary.write, "committed by the others")
     await first.until(lambda room: room.host_name not in ("", room.player.name))
     [second] = [each for each in laptops if each.room.player.name == first.room.host_name]
+    await trio.sleep(1)
     second.disk.fill()
     pending = first.room.send(Diary.write, "pending")
     await trio.sleep(5)

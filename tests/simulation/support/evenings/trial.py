@@ -35,7 +35,6 @@ WEIGHTS = {
     "choose the other game": 3,
     "meet again": 2,
     "split up": 2,
-    "keep this game": 3,
 }
 """Each kind of step is a method of `EveningTrial`."""
 HURRY_PROBABILITY = 0.25
@@ -194,8 +193,6 @@ class EveningTrial:
                 return room is not None and room.is_paused
             case "meet again" | "split up":
                 return friend.is_playing and room.phase == "playing" and not self.is_split()
-            case "keep this game":
-                return splits.can_keep(friend)
         return way_in.latest_split(friend) is not None
 
     def is_split(self):
