@@ -165,7 +165,8 @@ async def test_a_corrupt_storage_file_is_reported_and_not_modified(games, tmp_pa
     async with serving(tmp_path) as it:
         await until(lambda: has_witness(ben))
         await until(lambda: it.count(f"{name[:8]} "))
-        assert "move it elsewhere" in it.lines[0] or "move it elsewhere" in it.lines[-1]
+        report = next(line for line in it.lines if line.startswith(f"{name[:8]} "))
+        assert "move it elsewhere" in report
         assert len(it.server.games) == 1 and not it.has_returned
     assert (tmp_path / f"{name}.db").read_bytes() == b"\xff" * 5000
 
