@@ -6,6 +6,7 @@ sockets only to root, so every caller is allowed there.
 
 from __future__ import annotations
 
+import ctypes
 import os
 import socket
 import struct
@@ -26,11 +27,16 @@ _RESPONSE = struct.Struct("=4xH10x xB2x 48x 12xII")  # type; state; uid, inode
 _SYSTEM_UIDS = range(1000), range(60_001, 65_536)
 """The second range holds `nobody` and the dynamic users of systemd."""
 
+_TCP_TABLE_OWNER_PID_CONNECTIONS = 4
+_TCP_TABLE_SIZE_MAX = 2**20
+"""Room for 43,000 connections. Windows has 16,384 ephemeral ports by default."""
+_TCP_ROW = struct.Struct("=4x 4s2s2x 4x2s2x I")  # MIB_TCPROW_OWNER_PID: local IP and port; remote port; pid
+
 
 def is_same_user(caller: Endpoint, called: Endpoint, protocol: int) -> bool:
     """Return False if the socket at `caller` may belong to another user, other than root."""
     if sys.platform == "win32":
-        return _is_own_on_windows(caller, protocol)
+        return _is_own_on_windows(caller, called, protocol)
     if sys.platform != "linux":
         return True
     uid = _find_uid(caller, called, protocol)
@@ -68,12 +74,13 @@ if sys.platform == "linux":
         return False
 
 
-def _is_own_on_windows(caller: Endpoint, protocol: int) -> bool:
-    try:
-        connections = psutil.net_connections("tcp" if protocol == socket.IPPROTO_TCP else "udp")
-    except (OSError, psutil.Error):
-        return True
-    pids = {each.pid for each in connections if each.laddr and each.laddr.port == caller[1] and each.pid}
+def _is_own_on_windows(caller: Endpoint, called: Endpoint, protocol: int) -> bool:
+    pids = _find_tcp_pids(caller, called) if protocol == socket.IPPROTO_TCP else set()
+    if not pids:
+        with suppress(OSError, RuntimeError, psutil.Error):
+            connections = psutil.net_connections("tcp" if protocol == socket.IPPROTO_TCP else "udp")
+            pids = {each.pid or 0 for each in connections if each.laddr and each.laddr.port == caller[1]}
+    pids.discard(0)  # the socket has been closed
     if not pids or os.getpid() in pids:
         return True
     for pid in pids:
@@ -81,3 +88,21 @@ def _is_own_on_windows(caller: Endpoint, protocol: int) -> bool:
             if psutil.Process(pid).username() == psutil.Process().username():
                 return True
     return False
+
+
+def _find_tcp_pids(caller: Endpoint, called: Endpoint) -> set[int]:
+    """Search the raw table, because psutil builds objects for every socket that was closed in the last minutes."""
+    wanted = socket.inet_aton(caller[0]), caller[1].to_bytes(2), called[1].to_bytes(2)
+    rows = _TCP_ROW.iter_unpack(_read_tcp_rows())
+    return {pid for ip, port, remote_port, pid in rows if (ip, port, remote_port) == wanted}
+
+
+def _read_tcp_rows() -> bytes:
+    """Return the rows of all IPv4 connections, or none if Windows reports an error."""
+    table = ctypes.create_string_buffer(_TCP_TABLE_SIZE_MAX)
+    size = ctypes.byref(ctypes.c_uint32(_TCP_TABLE_SIZE_MAX))
+    get_table = ctypes.windll.iphlpapi.GetExtendedTcpTable  # type: ignore[attr-defined]
+    if get_table(table, size, False, socket.AF_INET, _TCP_TABLE_OWNER_PID_CONNECTIONS, 0) != 0:
+        return b""
+    (count,) = struct.unpack_from("=I", table)
+    return table.raw[4 : 4 + count * _TCP_ROW.size]
