@@ -43,7 +43,8 @@ if sys.platform == "win32":
 
     _EXTENDED_LIMIT_INFORMATION = 9
     _KILL_ON_JOB_CLOSE = 0x2000
-    _SET_QUOTA_AND_TERMINATE = 0x0101
+    _CREATE_SUSPENDED = 0x4
+    _SET_QUOTA_TERMINATE_AND_RESUME = 0x0901
 
     class _JobLimits(ctypes.Structure):
         """JOBOBJECT_EXTENDED_LIMIT_INFORMATION, of which only the flags are used."""
@@ -69,14 +70,18 @@ if sys.platform == "win32":
         size = ctypes.sizeof(limits)
         if not kernel32.SetInformationJobObject(job, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), size):
             raise ctypes.WinError(ctypes.get_last_error())
+        # The process must not run until it is in the job, or its first children would be left out.
+        flags = subprocess.CREATE_NEW_PROCESS_GROUP | _CREATE_SUSPENDED
         process = await trio.lowlevel.open_process(
-            arguments, stdin=subprocess.DEVNULL, creationflags=subprocess.CREATE_NEW_PROCESS_GROUP, **options
+            arguments, stdin=subprocess.DEVNULL, creationflags=flags, **options
         )
         cleanup.callback(process.kill)
-        handle = wintypes.HANDLE(kernel32.OpenProcess(_SET_QUOTA_AND_TERMINATE, False, process.pid))
+        handle = wintypes.HANDLE(kernel32.OpenProcess(_SET_QUOTA_TERMINATE_AND_RESUME, False, process.pid))
         cleanup.callback(kernel32.CloseHandle, handle)
-        if not kernel32.AssignProcessToJobObject(job, handle) and process.poll() is None:
+        if not kernel32.AssignProcessToJobObject(job, handle):
             raise ctypes.WinError(ctypes.get_last_error())
+        if ctypes.WinDLL("ntdll").NtResumeProcess(handle) != 0:  # Popen has closed the handle for ResumeThread
+            raise OSError("Windows refused to resume the new process")
         return process
 
 else:
