@@ -121,6 +121,7 @@ player_options = _combine(
         help="Save a replay to this file after each game and when you quit.",
     ),
     click.option("--heartbeat", type=click.FloatRange(0.01), hidden=True),
+    click.option("--fitness", type=click.IntRange(1, 255), hidden=True),
     click.option("--linger", type=click.FloatRange(0), default=0.0, hidden=True),
     click.option("--report", type=click.Path(path_type=Path, allow_dash=True), hidden=True),
 )

@@ -122,6 +122,7 @@ def session_config(options: dict[str, Any], journal: Journal) -> SessionConfig:
         addresses=options["addresses"],
         relay=options["relay"],
         map_port=options["map_port"],
+        fitness=options["fitness"],
         pace=Pace(bot_delay_ms=int(options.get("bot_delay", 0.7) * 1_000)),
         journal=journal,
         plays=partial(_player, options) if options.get("auto") or options["headless"] else None,

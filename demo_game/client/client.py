@@ -115,6 +115,7 @@ class Client:
             "addresses": config.addresses,
             "relay": config.relay,
             "settings": config.settings,
+            "fitness": lambda: config.fitness,
             "wake": wake,
         }
         self._member = failover.MemberThread(self._new_machine, options)

@@ -53,6 +53,8 @@ class SessionConfig:
     """Whether the lobby appears in the menus on the local network, so that anyone there can join."""
     dev: bool = False
     """Whether other players may crash this process while it is the host, for testing."""
+    fitness: int | None = None
+    """A fixed fitness score, or None for the library's own."""
 
     @property
     def member_name(self) -> str:

@@ -111,7 +111,7 @@ class Players:
     """The `time.monotonic` time by which the whole showcase must finish."""
     speed: Speed = field(default_factory=Speed)
     areas: tuple[Area, ...] = ()
-    """The position and size of each player window, in player order. Players without an entry run headless."""
+    """The position and size of each player window. The other players run headless."""
     stop: threading.Event = field(default_factory=threading.Event)
     """Set this event to end the showcase early."""
     timeout_factor: int = 1
@@ -170,13 +170,30 @@ class Players:
         """Return the command-line arguments that give a player a window or run it headless."""
         if not self.has_window(name):
             return ["--headless"]
-        area = self.areas[NAMES.index(name)]
+        area = self._areas_by_name[name]
         where = ["--size", f"{area.width}x{area.height}", "--place", f"{area.x},{area.y}"]
-        return ["--auto", "--no-sound", "--anim", "fast", *where, "--shots", str(self.shots(name))]
+        arguments = ["--auto", "--no-sound", "--anim", "fast", *where, "--shots", str(self.shots(name))]
+        if self._has_lone_board:
+            arguments += ["--fitness", "1"]
+        return arguments
+
+    @property
+    def _has_lone_board(self) -> bool:
+        """Whether there is only one window, and enough other players to take turns as the host.
+
+        A host's window closes or freezes just when there is a migration to watch. So the only window goes to the
+        player that joins last, with the lowest fitness.
+        """
+        return len(self.areas) == 1 and self.count > 2
+
+    @property
+    def _areas_by_name(self) -> dict[str, Area]:
+        first = self.count - 1 if self._has_lone_board else 0
+        return dict(zip(NAMES[first:], self.areas, strict=False))
 
     def has_window(self, name: str) -> bool:
         """Return True if the player has a window."""
-        return NAMES.index(name) < len(self.areas)
+        return name in self._areas_by_name
 
     def shots(self, name: str) -> Path:
         """Return the folder that a player's window watches for screenshot requests."""

@@ -1,20 +1,27 @@
-"""Lays out the showcase's overview page: live measurements, host migrations, players and the event log."""
+"""Lays out the showcase's overview page: live measurements, host migrations, players and the event log.
+
+A narrow window gets a column without the lists of players and migrations. The board beside it shows the players.
+"""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from itertools import dropwhile
 
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RAISED, RED, ROW, TEXT, Colour
 from demo_game.showcase.figures import Departure, Failover, gap_at
 from demo_game.window.data.texts import format_clock
 from demo_game.window.drawing import glyphs, shapes
-from demo_game.window.drawing.frame_context import FrameContext
+from demo_game.window.drawing.frame_context import HEIGHT_MIN, FrameContext, page_size
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
 
 FAILOVERS_SHOWN = 6
 EVENTS_SHOWN = 5
 _GAP = 16.0
+_COLUMN_WIDTH_MIN = 410.0
+_COLUMN_GAP = 10.0
+_EXIT_HINT = "Press Esc or close this window to exit."
 _CAPTIONS = {
     Departure.QUIT: ("after a quit", "the host hands over"),
     Departure.CRASH: ("after a crash", "the host's watchdog reports it"),
@@ -62,10 +69,26 @@ class Overview:
     complaints: tuple[str, ...] = ()
 
 
+def overview_size(width: int, height: int) -> tuple[float, float, float]:
+    """Like `page_size`, but keep the text readable in a window that is taller than wide."""
+    if width >= height:
+        return page_size(width, height)
+    scale = min(width / _COLUMN_WIDTH_MIN, height / HEIGHT_MIN)
+    return width / scale, height / scale, scale
+
+
 def overview_page(shown: Overview, frame_context: FrameContext) -> Page:
     """Lay out the overview page for one frame."""
     page = Page(frame_context)
-    whole = Box(20, 18, frame_context.width - 40, frame_context.height - 36)
+    width, height = frame_context.width, frame_context.height
+    if width >= height:
+        _wide_page(page, Box(20, 18, width - 40, height - 36), shown)
+    else:
+        _column_page(page, Box(12, 12, width - 24, height - 24), shown)
+    return page
+
+
+def _wide_page(page: Page, whole: Box, shown: Overview) -> None:
     _heading(page, Box(whole.x, whole.y, whole.width, 62), shown)
     y = whole.y + 74
     third = (whole.width - 2 * _GAP) / 3
@@ -83,21 +106,73 @@ def overview_page(shown: Overview, frame_context: FrameContext) -> Page:
     middle = Box(left.right + _GAP, y, whole.width * 0.19, left.height)
     _changes(page, left, shown)
     _player_list(page, middle, shown)
-    _event_log(page, Box(middle.right + _GAP, y, whole.right - middle.right - _GAP, left.height), shown)
-    if not shown.is_over and not shown.complaints and shown.round:
-        button = Box(foot.right - 250, foot.y, 250, foot.height)
-        page.button("plug", button, "Kill the host now", "P", kind="danger")
+    _event_log(page, Box(middle.right + _GAP, y, whole.right - middle.right - _GAP, left.height), shown, 15.0)
+    if _can_kill(shown):
+        _kill_button(page, Box(foot.right - 250, foot.y, 250, foot.height))
         foot = Box(foot.x, foot.y, foot.width - 250 - _GAP, foot.height)
     _foot(page, foot, shown)
-    return page
+
+
+def _column_page(page: Page, whole: Box, shown: Overview) -> None:
+    page.write("SHOWCASE", whole.x + 4, whole.y + 16, 26.0, room=220, bold=True)
+    page.write(
+        format_clock(shown.now_ms), whole.right - 4, whole.y + 16, 26.0, room=120, bold=True, anchor="right"
+    )
+    page.paragraph(_introduction(shown), Box(whole.x + 4, whole.y + 36, whole.width - 8, 68), 17.0, QUIET, gap=1.3)
+    times = Box(whole.x, whole.y + 112, whole.width, 156)
+    _migration_times(page, times, shown)
+    counts = Box(whole.x, times.bottom + _COLUMN_GAP, whole.width, 146)
+    _counts(page, counts, shown)
+    foot = Box(whole.x, whole.bottom - 78, whole.width, 78)
+    y = counts.bottom + _COLUMN_GAP
+    _event_log(page, Box(whole.x, y, whole.width, foot.y - _COLUMN_GAP - y), shown, 17.0)
+    if shown.is_over or shown.complaints:
+        text, ground = _status(shown)
+        page.panel(foot, ground)
+        page.paragraph(text, Box(foot.x + 18, foot.y + 14, foot.width - 36, 50), 17.0, layer=2)
+        return
+    if _can_kill(shown):
+        _kill_button(page, Box(foot.x, foot.y, foot.width, 52))
+    page.write(_EXIT_HINT, foot.middle[0], foot.bottom - 8, 16.0, QUIET, room=foot.width, anchor="center")
+
+
+def _migration_times(page: Page, box: Box, shown: Overview) -> None:
+    """Draw the figures of `_large_tiles` as the rows of one card."""
+    page.card(box)
+    page.write("TIME TO THE NEXT REQUEST", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
+    labels = [when for when, _ in _CAPTIONS.values()]
+    for number, (value, _, _, colour) in enumerate(_large_tiles(shown)):
+        y = box.y + 54 + 37 * number
+        page.write(labels[number], box.x + 18, y, 20.0, room=170)
+        page.write(value, box.right - 18, y, 30.0, colour, room=170, bold=True, anchor="right")
+
+
+def _counts(page: Page, box: Box, shown: Overview) -> None:
+    """Draw the figures of `_small_tiles` as the rows of one card."""
+    page.card(box)
+    for number, (value, label, _, colour) in enumerate(_small_tiles(shown)):
+        y = box.y + 25 + 32 * number
+        page.write(value, box.x + 116, y, 24.0, colour, room=104, bold=True, anchor="right")
+        page.write(label, box.x + 130, y, 20.0, room=box.width - 140)
+
+
+def _can_kill(shown: Overview) -> bool:
+    return bool(shown.round) and not shown.is_over and not shown.complaints
+
+
+def _kill_button(page: Page, box: Box) -> None:
+    page.button("plug", box, "Kill the host now", "P", kind="danger")
+
+
+def _introduction(shown: Overview) -> str:
+    if len(shown.players) == 2:
+        return "Each player is a separate process. Two players survive a quit or a crash. A freeze pauses them."
+    return "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
 
 
 def _heading(page: Page, box: Box, shown: Overview) -> None:
     page.write("HEXHOLD", box.x + 2, box.y + 22, 34.0, room=220, bold=True)
-    text = "Each player is a separate process. The host quits, crashes or freezes, and the game continues."
-    if len(shown.players) == 2:
-        text = "Each player is a separate process. Two players survive a quit or a crash. A freeze pauses them."
-    page.write(text, box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
+    page.write(_introduction(shown), box.x + 236, box.y + 14, 17.0, QUIET, room=box.width - 236 - 130)
     game = f"round {shown.round}" if shown.round else "not started yet"
     count = f"{len(shown.players)} players on this computer, {game}"
     page.write(count, box.x + 236, box.y + 40, 17.0, QUIET, room=box.width - 236 - 130)
@@ -201,24 +276,24 @@ def _player_list(page: Page, box: Box, shown: Overview) -> None:
         )
 
 
-def _event_log(page: Page, box: Box, shown: Overview) -> None:
+def _event_log(page: Page, box: Box, shown: Overview, size: float) -> None:
     """Draw the most recent lines of the event log."""
     page.card(box)
     page.write("EVENT LOG", box.x + 18, box.y + 22, 14.0, QUIET, room=box.width - 36, bold=True)
     rows: list[tuple[str, str]] = []
     for at_ms, text in shown.story[-EVENTS_SHOWN:]:
-        first, *more = page.wrapped(text, 15.0, box.width - 86)
+        first, *more = page.wrapped(text, size, box.width - 86)
         rows += [(format_clock(at_ms), first), *(("", line) for line in more)]
     fit = int((box.height - 46) // 22)
     y = box.y + 40
-    for when, text in rows[-fit:]:
+    for when, text in dropwhile(lambda row: not row[0], rows[-fit:]):  # omit the end of a message that is cut off
         page.write(when, box.x + 18, y + 11, 14.0, QUIET, room=44)
-        page.write(text, box.x + 66, y + 11, 15.0, room=box.width - 84)
+        page.write(text, box.x + 66, y + 11, size, room=box.width - 84)
         y += 22
 
 
-def _foot(page: Page, box: Box, shown: Overview) -> None:
-    """Draw the footer, which shows errors, the final result, the latest announcement or how to exit."""
+def _status(shown: Overview) -> tuple[str, Colour]:
+    """Return the errors, the final result or the latest announcement, if any, and a color for its background."""
     text, ground = shown.banner, (26, 104, 70)
     if shown.complaints:
         text, ground = "; ".join(shown.complaints), (130, 40, 36)
@@ -228,17 +303,15 @@ def _foot(page: Page, box: Box, shown: Overview) -> None:
         if shown.pauses:
             replaced += ", 1 pause" if shown.pauses == 1 else f", {shown.pauses} pauses"
         text = f"Done: {replaced}, no moves lost or duplicated, all in sync."
+    return text, ground
+
+
+def _foot(page: Page, box: Box, shown: Overview) -> None:
+    """Draw the footer, which shows the status or how to exit."""
+    text, ground = _status(shown)
     if text:
         page.panel(box, ground)
         page.write(text, *box.middle, 20.0, room=box.width - 40, bold=True, anchor="center", layer=2)
     else:
         page.panel(box, ROW)
-        page.write(
-            "Press Esc or close this window to exit.",
-            *box.middle,
-            16.0,
-            QUIET,
-            room=box.width - 40,
-            anchor="center",
-            layer=2,
-        )
+        page.write(_EXIT_HINT, *box.middle, 16.0, QUIET, room=box.width - 40, anchor="center", layer=2)

@@ -7,7 +7,6 @@ close the window, press Esc or press Ctrl+C.
 from __future__ import annotations
 
 import signal
-import sys
 import threading
 from concurrent.futures import Future
 from dataclasses import replace
@@ -20,14 +19,14 @@ from demo_game.showcase.display import Display
 from demo_game.showcase.figures import Figures
 from demo_game.showcase.players import Area, Players
 from demo_game.showcase.showcase import ShowcaseConfig, run
-from demo_game.window.drawing.frame_context import FrameContext, page_size
+from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page
 from demo_game.window.drawing.painter import Painter
 from demo_game.window.drawing.screenshots import ScreenshotRequests
 from demo_game.window.drawing.window_scale import dpi_scaling
 from demo_game.window.macos_quit import close_on_quit
 from demo_game.window.showcase import tiles
-from demo_game.window.showcase.overview_page import Overview, overview_page
+from demo_game.window.showcase.overview_page import Overview, overview_page, overview_size
 from demo_game.window.showcase.window_display import NoWindow, WindowDisplay
 
 FRAME_S = 1 / 30
@@ -44,7 +43,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
     def __init__(self, area: Area, shots: ScreenshotRequests | None) -> None:
         config = pyglet.gl.Config(double_buffer=True, sample_buffers=0, samples=0)  # type: ignore[abstract]
         super().__init__(area.width, area.height, "Hexhold showcase", resizable=True, config=config, visible=False)
-        self.set_minimum_size(*tiles.SIZE_MIN)
+        self.set_minimum_size(tiles.COLUMN_WIDTH_MIN, tiles.SIZE_MIN[1])
         self._painter = Painter()
         self._shots = shots
         self._dirty = True
@@ -83,7 +82,10 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
             return
         latest = self._next
         # The event log gains a line once the players have joined, and whenever one of them has returned.
-        if self.is_overlapped and latest.story != self._shown.story:
+        may_be_covered = self.is_overlapped and latest.story != self._shown.story
+        # The players' windows have taken the keyboard focus by the time that a game starts.
+        has_game_started = latest.round and not self._shown.round
+        if may_be_covered or has_game_started:
             self.activate()
         self._dirty |= latest != self._shown or (self._shots is not None and self._shots.wanted())
         self._shown = latest
@@ -98,7 +100,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
             return
         self._dirty = False
         self.switch_to()
-        width, height, _ = page_size(*self.get_framebuffer_size())
+        width, height, _ = overview_size(*self.get_framebuffer_size())
         red, green, blue = BACKGROUND
         pyglet.gl.glClearColor(red / 255, green / 255, blue / 255, 1.0)
         self.clear()
@@ -112,7 +114,7 @@ class OverviewWindow(pyglet.window.Window):  # type: ignore[misc]
 
     def _fit(self) -> None:
         width, height = self.get_framebuffer_size()
-        self._painter.resize(*page_size(max(1, width), max(1, height)))
+        self._painter.resize(*overview_size(max(1, width), max(1, height)))
         self._dirty = True
 
     def on_resize(self, width: int, height: int) -> None:
@@ -225,10 +227,11 @@ def _window_areas(show: ShowcaseConfig) -> tuple[list[Area], bool]:
         screen = pyglet.display.get_display().get_default_screen()
     except Exception as error:  # pyglet's platform-specific errors have no common base class
         raise NoWindow(_one_line(error)) from error
-    whole = tiles.usable_area(Area(screen.x, screen.y, screen.width, screen.height), sys.platform)
-    width_max = SCREENSHOT_WIDTH if show.record is not None else screen.width
-    arrange = tiles.fitting_tiles if show.fits_screen else tiles.tiles
-    found = arrange(whole, show.windows + 1, width_max=width_max)
+    whole = Area(screen.x, screen.y, screen.width, screen.height)
+    if show.record is None:
+        found = tiles.arrange(tiles.usable_area(whole), show.windows, may_omit_boards=show.fits_screen)
+    else:  # the desktop's bars are not in the screenshots, and should not make them smaller
+        found = tiles.arrange(whole, show.windows, may_omit_boards=show.fits_screen, width_max=SCREENSHOT_WIDTH)
     return found, tiles.overlap(found)
 
 

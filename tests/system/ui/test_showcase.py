@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 
+from demo_game.showcase.players import Area
 from tests.support.tiers import long
 from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
 from tests.system.ui.support import screen
@@ -121,13 +122,41 @@ def test_stopping_the_showcase_early_leaves_no_processes_or_windows(
     assert not players_in(tmp_path) and not windows(display)
 
 
+@pytest.mark.usefixtures("blank_windows")
+def test_on_a_laptop_the_board_and_the_figures_are_both_fully_visible(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr(screen, "WIDTH", 1280)
+    monkeypatch.setattr(screen, "HEIGHT", 720)
+    with closing(Display()) as display:
+        show = start(display, tmp_path, "--players", "3")
+
+        def areas() -> list[Area]:
+            rows = [line.split() for line in display.run("wmctrl", "-lG").splitlines()]
+            return sorted((Area(*map(int, row[2:6])) for row in rows), key=lambda area: area.x)
+
+        def are_side_by_side() -> bool:
+            left, right = areas()
+            is_on_screen = left.x >= 0 and right.x + right.width <= 1280
+            is_clear_of_taskbar = all(each.y + each.height <= 720 - 48 for each in (left, right))
+            return left.x + left.width <= right.x and is_on_screen and is_clear_of_taskbar
+
+        try:
+            wait_for(lambda: len(windows(display)) == 2, "the overview and one player")
+            wait_for(are_side_by_side, lambda: f"two windows side by side, not {areas()}")
+            wait_for(lambda: "Chloé" in "".join(windows(display)), "the board of the last player")
+            active_title = ("xdotool", "getactivewindow", "getwindowname")
+            wait_for(lambda: "showcase" in display.run(*active_title), "the overview to get the keyboard")
+        finally:
+            show.terminate()
+            show.communicate(timeout=DEADLINE_S)
+
+
 @pytest.mark.long
 @pytest.mark.usefixtures("blank_windows")
 def test_on_a_small_screen_the_overview_returns_to_the_front(tmp_path: Path, monkeypatch) -> None:
-    monkeypatch.setattr(screen, "WIDTH", 1280)
-    monkeypatch.setattr(screen, "HEIGHT", 800)
+    monkeypatch.setattr(screen, "WIDTH", 1024)
+    monkeypatch.setattr(screen, "HEIGHT", 768)
     with closing(Display()) as display:
-        show = start(display, tmp_path, "--players", "3", "--kills", "50")
+        show = start(display, tmp_path, "--players", "2", "--kills", "50")
 
         def is_in_front() -> bool:
             title = display.run("xdotool", "getactivewindow", "getwindowname")

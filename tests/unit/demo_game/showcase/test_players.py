@@ -15,7 +15,7 @@ import pytest
 
 import failover
 from demo_game.play.journal import Journal, read
-from demo_game.showcase.players import Players, ShowcaseFailed, _Process
+from demo_game.showcase.players import NAMES, Area, Players, ShowcaseFailed, _Process
 from demo_game.table.commands import Chat, HostChanged, Join, Order, encode_order
 from demo_game.table.machine import Hexhold
 
@@ -105,3 +105,15 @@ def test_the_timeout_factor_extends_a_wait(
     players = Players(tmp_path, 3, "small", deadline=1000, timeout_factor=factor)
     with nullcontext() if is_in_time else pytest.raises(ShowcaseFailed, match="too slow"):
         players.wait_for(lambda: now[0] >= 30 or None, 10, "too slow")
+
+
+@pytest.mark.parametrize(
+    ("count", "boards", "with_window", "unfit"),
+    [(4, 1, ["Dmitri"], ["Dmitri"]), (4, 2, ["Ada", "Björn"], []), (2, 1, ["Ada"], []), (4, 0, [], [])],
+)
+def test_a_lone_board_belongs_to_the_player_that_is_least_likely_to_host(
+    tmp_path, count, boards, with_window, unfit
+):
+    players = Players(tmp_path, count, "small", deadline=0.0, areas=(Area(0, 0, 960, 540),) * boards)
+    assert [name for name in NAMES[:count] if players.has_window(name)] == with_window
+    assert [name for name in NAMES[:count] if "--fitness" in players._display_arguments(name)] == unfit

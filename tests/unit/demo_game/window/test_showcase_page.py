@@ -19,8 +19,8 @@ from demo_game.table.commands import EndTurn, Rematch, Start
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Page, Text
 from demo_game.window.drawing.screenshots import png
-from demo_game.window.showcase.overview_page import Overview, PlayerRow, overview_page
-from demo_game.window.showcase.tiles import SIZE_MIN, TITLE_BAR_HEIGHT, fitting_tiles, overlap, tiles, usable_area
+from demo_game.window.showcase.overview_page import Overview, PlayerRow, overview_page, overview_size
+from demo_game.window.showcase.tiles import SIZE_MIN, TITLE_BAR_HEIGHT, arrange, overlap, tiles, usable_area
 from demo_game.window.showcase.window_display import NoWindow
 
 SCREENS = (
@@ -58,20 +58,34 @@ def test_windows_get_the_minimum_size_on_a_screen_that_is_too_small() -> None:
 
 @pytest.mark.parametrize(
     ("size", "count"),
-    [((1280, 800), 2), ((1728, 1100), 2), ((1920, 1042), 2), ((1920, 1080), 4), ((3840, 2160), 4)],
+    [
+        *((size, 2) for size in [(1280, 720), (1366, 768), (1440, 900), (1728, 1117), (1920, 1080), (2560, 1080)]),
+        *((size, 4) for size in [(2560, 1440), (3840, 2160)]),
+    ],
 )
-def test_a_small_screen_gets_fewer_windows_so_that_most_of_each_is_visible(size, count) -> None:
-    areas = fitting_tiles(Area(0, 0, *size), 4)
+def test_by_default_no_window_covers_another_or_is_behind_a_bar_of_the_desktop(size, count) -> None:
+    width, height = size
+    areas = arrange(usable_area(Area(0, 0, width, height)), 3, may_omit_boards=True)
     assert len(areas) == count
-    for one, other in combinations(areas, 2):
-        covered_width = max(0, one.width - abs(one.x - other.x))
-        covered_height = max(0, one.height - abs(one.y - other.y))
-        assert covered_width * covered_height < 0.4 * one.width * one.height
+    assert not overlap(areas)
+    for area in areas:
+        assert area.x >= (0 if width == 1280 else 70), "Ubuntu's dock"
+        assert area.x + area.width <= width
+        assert area.y >= 37 + 28, "the menu bar and a title bar on macOS"
+        assert area.y + area.height <= height - 72, "the Windows taskbar at 150%"
+    assert all(board.width >= SIZE_MIN[0] and board.height >= SIZE_MIN[1] for board in areas[:-1])
 
 
-def test_title_bars_stay_below_the_macos_menu_bar() -> None:
-    areas = tiles(usable_area(Area(0, 0, 1440, 900), "darwin"), 4)
-    assert all(area.y - TITLE_BAR_HEIGHT >= 37 and area.y + area.height <= 900 for area in areas)
+@pytest.mark.parametrize(("boards", "do_overlap"), [(1, False), (2, True), (5, True)])
+def test_a_requested_number_of_windows_opens_even_on_a_laptop(boards, do_overlap) -> None:
+    areas = arrange(usable_area(Area(0, 0, 1366, 768)), boards, may_omit_boards=False)
+    assert len(areas) == boards + 1
+    assert overlap(areas) == do_overlap
+
+
+def test_the_column_stays_on_a_screen_that_is_too_narrow_for_both_windows() -> None:
+    _, column = arrange(usable_area(Area(0, 0, 1024, 768)), 3, may_omit_boards=True)
+    assert column.x + column.width == 1024
 
 
 FULL = Overview(
@@ -103,7 +117,7 @@ def words(page: Page) -> list[str]:
     return [item.text for item in page.items if isinstance(item, Text)]
 
 
-@pytest.mark.parametrize("size", [(1280.0, 720.0), (1280.0, 960.0), (1706.0, 720.0)])
+@pytest.mark.parametrize("size", [(1280.0, 720.0), (1280.0, 960.0), (1706.0, 720.0), (410.0, 720.0)])
 @pytest.mark.parametrize("facts", [Overview(), FULL, replace(FULL, is_over=True, banner="")])
 def test_everything_is_on_the_page(facts: Overview, size: tuple[float, float]) -> None:
     for item in shown(facts, *size).items:
@@ -119,6 +133,21 @@ def test_overview_shows_the_measurements() -> None:
     captions = [f"to the next request after {what}" for what in ("a quit", "a crash", "a freeze")]
     assert [seen[seen.index(caption) - 1] for caption in captions] == ["119 ms", "132 ms", "145 ms"]
     assert FULL.banner in seen
+
+
+def test_the_narrowest_column_shows_the_measurements_in_readable_text() -> None:
+    board, column = arrange(usable_area(Area(0, 0, 1280, 720)), 3, may_omit_boards=True)
+    width, height, scale = overview_size(column.width, column.height)
+    assert scale >= board.width / 1280
+    page = shown(FULL, width, height)
+    seen = words(page)
+    labels = ["after a quit", "after a crash", "after a freeze"]
+    assert [seen[seen.index(label) + 1] for label in labels] == ["119 ms", "132 ms", "145 ms"]
+    assert {"12,345", "lost", "duplicated", "8 of 8", "have the same state", "Kill the host now"} <= set(seen)
+    assert not any(each.endswith("…") for each in seen)
+    assert "no moves lost or duplicated" in " ".join(words(shown(replace(FULL, is_over=True), width, height)))
+    failed = replace(FULL, complaints=("2 accepted requests were lost",))
+    assert "2 accepted requests were lost" in words(shown(failed, width, height))
 
 
 def test_unknown_measurements_are_shown_as_dashes() -> None:
