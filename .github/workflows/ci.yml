@@ -39,9 +39,16 @@ jobs:
       # These runners lack root and some system packages, so tests may skip. The Debian job allows no skips.
       - run: CI=false python -m tests
       - run: CI=false PYTEST_ADDOPTS=-ra python -m tests --portable
-      # The README's first command runs even if a test has failed.
-      - if: ${{ !cancelled() && steps.install.outcome == 'success' }}
-        run: demo-game showcase --headless
+      # A tier ends at its first failure, but what a new user tries first runs even if a test has failed.
+      - name: The pygame screens
+        if: ${{ !cancelled() && steps.install.outcome == 'success' }}
+        run: CI=false python -m pytest tests/system/portable/ui/test_pygame_sample.py
+      - name: The README's server script
+        if: ${{ !cancelled() && steps.install.outcome == 'success' }}
+        run: CI=false python -m pytest -m long tests/system/portable/test_readme_programs.py::test_the_server_script_keeps_the_gold
+      - name: The README's first command
+        if: ${{ !cancelled() && steps.install.outcome == 'success' }}
+        run: python -m demo_game showcase --headless
 
   all:
     name: All tests (Debian 12)

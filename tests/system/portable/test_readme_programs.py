@@ -16,7 +16,8 @@ from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
 
-# On Linux, CI plays the programs of the `long` tests elsewhere: see tests/system/processes.
+# On Linux, CI plays the programs of the `long` tests elsewhere: see tests/system/processes. The Windows and macOS
+# jobs run the server script's test by its name.
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
 
 NAMES = ["Ada", "Ben", "Cyn"]
