@@ -11,8 +11,6 @@ from demo_game.table.table import AWAY_MS, MISSED_MAX, Phase, Seat, Standing, Ta
 if TYPE_CHECKING:
     import failover
 
-FITNESS_MAX = 255
-
 
 def format_clock(ms: int) -> str:
     """Format a duration as minutes and seconds, such as `0:28`."""
@@ -79,7 +77,7 @@ def next_host(status: failover.Status) -> tuple[str, str] | None:
     reasons = ["up to date"]
     if first.hint:
         best = all(first.hint >= other.hint for other in candidates)
-        reasons.append(f"{'best fitness' if best else 'fitness'} {fitness_percent(first.hint)}%")
+        reasons.append(f"{'best fitness' if best else 'fitness'} {first.hint}")
     if first.round_trip_ms is not None:
         reasons.append(f"{first.round_trip_ms:.0f} ms ping" if first.round_trip_ms >= 1 else "<1 ms ping")
     return first.name, ", ".join(reasons)
@@ -104,14 +102,6 @@ def status_summary(status: failover.Status) -> tuple[object, ...]:
     )
     tolerance = status.failures_survived, status.survives_crash
     return (status.host, status.next_hosts, status.relay and status.relay.problem, tolerance, *machines)
-
-
-def fitness_percent(hint: int) -> int:
-    """Convert a member's fitness score to a percentage.
-
-    The score (`MemberStatus.hint`) rates how suitable the member is as a host, from 0 to 255.
-    """
-    return round(100 * hint / FITNESS_MAX)
 
 
 def game_stage(table: Table) -> str:

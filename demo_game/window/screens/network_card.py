@@ -76,7 +76,7 @@ class Network(Card):
             mine = " (you)" if member.member == status.member else ""
             page.write(f"{member.name}{mine}", box.x + 18, y, 15.0, room=222, layer=2)
             page.write(role, box.x + columns[1], y, 15.0, colour, room=74, layer=2)
-            fitness = f"{texts.fitness_percent(member.hint)}%" if member.hint else "–"
+            fitness = str(member.hint) if member.hint else "–"
             trip = f"{member.round_trip_ms:.1f} ms" if member.round_trip_ms is not None else "–"
             loss = f"{100 * link.loss:.0f}%" if link is not None and link.loss is not None else "–"
             cells = (fitness, trip, loss, link.path if link else "", link.address if link else "")

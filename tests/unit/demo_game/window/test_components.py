@@ -506,8 +506,8 @@ def test_spectator_is_shown_by_name() -> None:
 
 def test_next_host_is_shown_with_reasons() -> None:
     table = table_of(4, 3)
-    assert texts.next_host(status_of(table)) == ("Björn", "up to date, best fitness 90%, 4 ms ping")
-    assert texts.next_host(status_of(table, gone=(1,))) == ("Chloé", "up to date, best fitness 82%, 7 ms ping")
+    assert texts.next_host(status_of(table)) == ("Björn", "up to date, best fitness 230, 4 ms ping")
+    assert texts.next_host(status_of(table, gone=(1,))) == ("Chloé", "up to date, best fitness 210, 7 ms ping")
     assert texts.next_host(status_of(table, gone=(1, 2, 3))) is None
 
 
