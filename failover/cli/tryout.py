@@ -213,7 +213,7 @@ class Party:
 
     def _print_keys(self) -> None:
         numbers = f"1-{len(self._players)}" if len(self._players) > 1 else "1"
-        self._report(f"k: kill host  r: revive  e: restart all  n: new room  {numbers}, a: type  i: info  q: quit")
+        self._report(f"k: kill host  r: revive  e: restart all  n: new game  {numbers}, a: type  i: info  q: quit")
 
     def _show_figures(self, run: Run) -> bool:
         """Print a player's figures as the host, and return whether there are any."""
@@ -252,7 +252,7 @@ class Party:
             self._start(player, order)
         prompts = {str(number): f"to {each.name}> " for number, each in enumerate(self._players, 1)}
         self._terminal.prompts |= prompts | {"a": "to all> "}
-        self._report(f"Started {', '.join(each.name for each in absent)}{' in a new room' if is_new else ''}.")
+        self._report(f"Started {', '.join(each.name for each in absent)}{' in a new game' if is_new else ''}.")
         if is_new:
             self._print_keys()
         return True

@@ -21,7 +21,7 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
 
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
-from failover.hosting.opening import open_hosting, saved_games, share_hosting
+from failover.hosting.opening import list_games, open_hosting, saved_games, share_hosting
 from failover.hosting.script.attachment import Player, ServerHost, attach
 from failover.rooms import Computer
 
@@ -33,6 +33,7 @@ __all__ = [
     "Player",
     "ServerHost",
     "attach",
+    "list_games",
     "open_hosting",
     "saved_games",
     "share_hosting",

@@ -11,7 +11,7 @@ from concurrent.futures import wait
 from contextlib import ExitStack, asynccontextmanager
 from typing import Any
 
-from failover import Surroundings, UsageError
+from failover import ListedGame, Surroundings, UsageError
 from failover.hosting.carrier.origins import checked_origins
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.handle import Hosting
@@ -20,7 +20,7 @@ from failover.hosting.script.command import find_command
 from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.script_handle import ScriptHosting
 from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
-from failover.rooms import Room, SavedRoom, is_tryout, saved_rooms
+from failover.rooms import Room, SavedRoom, is_tryout, list_rooms, saved_rooms
 from failover.rooms.own_server import game_class, open_async, open_in_thread, server_options
 from failover.util.loop_thread import CTRL_C_POLL_S
 from failover.worlds import OpaqueCodec, WorldCodec
@@ -36,6 +36,7 @@ def share_hosting(
     *,
     name: str = "Player",
     code: str | SavedRoom | None = None,
+    listed: bool = False,
     server: str | os.PathLike[str] | None = None,
     origins: Sequence[str] = (),
     state_types: Sequence[object] = (),
@@ -56,6 +57,7 @@ def share_hosting(
         name: The player's name. With the same name and code, a player returns with the same `player_id`.
         code: Another player's `code` or `ticket`, an item of `saved_games`, or None to create a game.
             An empty string raises `BadTicket`, so pass `typed or None` if that should create one.
+        listed: Whether a new game appears in `list_games`, in which case anyone on the local network can join.
         server: A script beside the main one, such as "server.py", or the name of a module. The library runs it on
             the host, and carries the traffic between `Hosting.address` and it. The script calls `attach`, which
             then takes `state_types` and `migrate`. The call returns once a client can connect, or `prompt`
@@ -82,6 +84,7 @@ def share_hosting(
         game_id,
         name=name,
         code=code,
+        listed=listed,
         server=server,
         origins=origins,
         state_types=state_types,
@@ -121,6 +124,11 @@ def saved_games(game_id: str, *, version: int = 1, given_up: bool = False) -> li
     return saved_rooms(_listing_class(game_id, version=version), given_up=given_up)
 
 
+def list_games(game_id: str, seconds: float = 1.0) -> tuple[ListedGame, ...]:
+    """Return the listed games on the local network that have space, after `seconds`; see `list_rooms`."""
+    return list_rooms(_listing_class(game_id, version=1), seconds)
+
+
 class _Opening:
     """Checks the arguments of `share_hosting`, and assembles the parts that they call for."""
 
@@ -131,6 +139,7 @@ class _Opening:
         *,
         name: str,
         code: str | SavedRoom | None,
+        listed: bool,
         server: object,
         origins: object,
         state_types: Sequence[object],
@@ -173,7 +182,14 @@ class _Opening:
         own_server = self.supervisor or Coordinator(self._role)
         network = options | {"fitness": self._rate_fitness}
         self.options = server_options(
-            game, own_server, codec, self._keeper.explain_misfit, code=code, name=name, network=network
+            game,
+            own_server,
+            codec,
+            self._keeper.explain_misfit,
+            code=code,
+            name=name,
+            listed=listed,
+            network=network,
         )
 
     def new_handle(self, room: Room[Any]) -> Hosting:

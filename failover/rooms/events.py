@@ -15,7 +15,8 @@ class _Rewordable:
     _text = ""
 
     def _reword(self, text: str) -> Self:
-        object.__setattr__(self, "_text", text)  # the subclasses are frozen
+        if text != str(self):
+            object.__setattr__(self, "_text", text)  # the subclasses are frozen
         return self
 
 
@@ -89,6 +90,8 @@ class PlayerChanged(_Rewordable):
     """The player's name."""
     seat: int | None
     """The player's seat, or None for a spectator."""
+    is_earlier: bool = field(default=False, compare=False, repr=False)
+    """Whether that player had already disconnected when this one opened the room."""
 
     def __str__(self) -> str:
         return self._text or f"{self.name} {self.change}."
@@ -132,7 +135,7 @@ class SeatMoved:
 
 
 @dataclass(frozen=True)
-class MoveRejected:
+class MoveRejected(_Rewordable):
     """One of this player's moves, or another call such as `Room.start`, has failed."""
 
     move: str
@@ -141,7 +144,7 @@ class MoveRejected:
     """The message of the `InvalidMove` exception, or a description of the error."""
 
     def __str__(self) -> str:
-        return self.reason
+        return self._text or self.reason
 
 
 @dataclass(frozen=True)
@@ -182,8 +185,8 @@ class ReachChanged:
 
     def __str__(self) -> str:
         if self.reach == "internet":
-            return "The room's code works over the internet again."
-        return f"The room's code works only on the local network: {self.problem}."
+            return "The code works over the internet again."
+        return f"The code works only on the local network: {self.problem}."
 
 
 @dataclass(frozen=True)
@@ -293,7 +296,7 @@ CLOSED_BY_PLAYER = "The room was closed."
 
 
 @dataclass(frozen=True)
-class RoomClosed:
+class RoomClosed(_Rewordable):
     """This player is no longer in the room, for example after being kicked. No further events follow."""
 
     reason: str
@@ -301,8 +304,8 @@ class RoomClosed:
 
     def __str__(self) -> str:
         if self.reason == CLOSED_BY_PLAYER:
-            return "You disconnected from the room."
-        return self.reason
+            return self._text or "You disconnected from the room."
+        return self._text or self.reason
 
 
 RoomEvent = (

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from failover import Context, MalformedBytes, WrongVersion
 from failover.rooms.codes import is_same_name
+from failover.rooms.game import Player
 from failover.rooms.legacy import snapshots as legacy_snapshots
 from failover.rooms.legacy.referee import LegacyReferee
 from failover.rooms.protocol.changes import (
@@ -73,7 +74,7 @@ class RoomMachine:
         self._generation = b""
         self._last_revisions: dict[bytes, int] = {}
         self._rejected = deque([0], maxlen=REJECTED_KEPT)
-        self._kicked_guests: deque[tuple[int, str]] = deque(maxlen=KICKED_KEPT)
+        self._kicked_guests: deque[tuple[int, Player]] = deque(maxlen=KICKED_KEPT)
         self._was_move = False
         self._changed = Signal()
         self._rescheduled = Signal()
@@ -155,7 +156,7 @@ class RoomMachine:
         self._events.on_change(before, self.room, self._index)
         if before.guests and not self.room.guest_code:  # a kick clears the code
             kicked = [each for each in before.people if each.is_guest and self.room.find(each.id) is None]
-            self._kicked_guests.extend((self._index, each.name) for each in kicked)
+            self._kicked_guests.extend((self._index, each) for each in kicked)
         self._was_move = count_accepted(change) > 0
         return change.reply
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import enum
 import math
+import re
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -329,6 +330,11 @@ class _HostedSchema(Schema):
     def qualified(self, name: str) -> str:
         return name  # the author has passed it as an argument, and has written no class
 
+    def reword(self, message: str) -> str:
+        # The receiver does this, because a refusal can come from a host with an older library.
+        message = re.sub(r"The room uses (version \d+) of the game", r"This game uses \1", message)
+        return re.sub(r"\b([Tt]he|[Tt]his|saved|New|s) room\b", r"\1 game", message)
+
     def new_working_copy(self) -> WorkingCopy:
         return _NoWorkingCopy()
 
@@ -381,10 +387,12 @@ def server_options(
     *,
     code: str | SavedRoom | None,
     name: str,
+    listed: bool,
     network: dict[str, Any],
 ) -> RoomOptions:
     """Return the argument for `open_in_thread` or `open_async`. See `Schema` and `create_room`."""
     schema = _HostedSchema(game, codec=codec, explain_misfit=explain_misfit)
     schema.shows_world = any(isinstance(each, RoomClock) for each in codec.model.entries or ())  # its time
-    options = room_options(schema, code, name=name, plays=True, relay=network.get("relay"), network=network)
+    relay = network.get("relay")
+    options = room_options(schema, code, name=name, listed=listed, plays=True, relay=relay, network=network)
     return replace(options, extension=server)

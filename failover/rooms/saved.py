@@ -31,9 +31,11 @@ from failover.node.bootstrap.archives import Archive, archives_in
 from failover.rooms.codes import TICKET_PREFIX, key_of
 from failover.rooms.game import Game
 from failover.rooms.rules.schema import schema_of
+from failover.storage.file_lock import is_locked
 
 log = player_logger()
 
+RECENT_S = 86_400
 LISTED_S = 30 * 86_400
 HIDDEN_S = 365 * 86_400
 ORPHANS_MAX = 16
@@ -50,11 +52,17 @@ class SavedRoom:
     name: str
     """The name under which this player joined."""
     players: tuple[str, ...]
-    """The names of all players, in seat order."""
+    """The names of the players who have not left for good, in seat order."""
     code: str
     """The room's short code when it was last open."""
     saved_at: float
     """When the room was last open, as a Unix time."""
+    has_ended: bool = False
+    """Whether a server script has ended the game, so that resuming it only shows the result."""
+
+    def was_interrupted(self) -> bool:
+        """Return whether the room was played in the last 24 hours, has not ended, and is not open now."""
+        return time.time() - self.saved_at < RECENT_S and not self.has_ended and not is_locked(self.path)
 
 
 @dataclass(frozen=True)
@@ -117,7 +125,7 @@ def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedR
     if given_up:
         return _given_up_rooms(game)
     return [
-        SavedRoom(path, summary.name, summary.players, summary.code, used_at)
+        SavedRoom(path, summary.name, summary.players, summary.code, used_at, bool(summary.ending))
         for used_at, path, summary in all_rooms(game)
         if summary.version <= game.version and not _marker(path).exists()
     ]
@@ -217,7 +225,7 @@ def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise StorageFailed(f"cannot save rooms: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
+        raise StorageFailed(f"cannot save games: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
     for path in folder.glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
             unused_s = time.time() - _used_at(path)
@@ -243,7 +251,7 @@ def write_summary(path: Path, summary: Summary) -> bool:
             os.fsync(file.fileno())  # or a power failure could leave an empty summary, and the room would be lost
         temporary.replace(path.with_suffix(".json"))
     except OSError as error:
-        log.warning("cannot update the list of saved rooms: %s", error)
+        log.warning("cannot update the list of saved games: %s", error)
         return False
     return True
 
@@ -256,7 +264,7 @@ def set_hidden(path: Path, is_hidden: bool) -> None:
         elif not _marker(path).exists():  # touching the file again would postpone the room's deletion
             _marker(path).touch()
     except OSError as error:
-        log.warning("cannot update the list of saved rooms: %s", error)
+        log.warning("cannot update the list of saved games: %s", error)
 
 
 def delete(path: Path) -> None:

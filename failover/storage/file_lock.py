@@ -31,7 +31,7 @@ class FileLock:
     """
 
     def __init__(self, path: Path) -> None:
-        self._path = path.absolute().with_name(f"{path.name}-lock")
+        self._path = _lock_file(path)
         self._descriptor: int | None = None
         if sys.platform == "win32":
             return
@@ -63,6 +63,26 @@ class FileLock:
                     self._path.unlink()
             inherited_files.unregister(descriptor)
             os.close(descriptor)
+
+
+def is_locked(path: Path) -> bool:
+    """Return whether a process has a storage file open. This creates no file, and changes no timestamp.
+
+    A process that opens the storage during the few microseconds of the check can get `StorageInUse`.
+    """
+    try:
+        if sys.platform == "win32":
+            path.rename(path)  # Windows refuses this while SQLite has the file open
+        else:
+            with _lock_file(path).open("rb") as file:
+                fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
+    except OSError as error:
+        return isinstance(error, BlockingIOError | PermissionError)
+    return False
+
+
+def _lock_file(path: Path) -> Path:
+    return path.absolute().with_name(f"{path.name}-lock")
 
 
 if sys.platform != "win32":

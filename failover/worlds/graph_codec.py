@@ -198,7 +198,7 @@ class GraphCodec(WorldCodec):
             return World(loaded.state, variables)
         if on_drop is None:  # a new version can supply the values in `migrate`
             self.notices.warn(
-                f"the room was stored without {', '.join(lacking)}, so this program's own values apply; when you "
+                f"the game was saved without {', '.join(lacking)}, so this program's own values apply; when you "
                 "add stored(...), raise the game's version, so that no earlier program can be the host"
             )
         own = self.variables.current()
@@ -293,7 +293,7 @@ class GraphCodec(WorldCodec):
             if entry not in self._failed_rebuilds:
                 self._failed_rebuilds.add(entry)
                 frames = "".join(traceback.format_tb(error.__traceback__))
-                log.error("cannot rebuild %s; the room stays open\n%s%s", attribute, frames, summarize(error))
+                log.error("cannot rebuild %s; the game stays open\n%s%s", attribute, frames, summarize(error))
 
 
 def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:

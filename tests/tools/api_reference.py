@@ -73,7 +73,7 @@ PAGES = {
         "failover.hosting",
         "Host migration for a game that keeps its own server. Start with"
         " [Run a server script](../../hosting/server-script.md).",
-        "share_hosting open_hosting saved_games Hosting attach ServerHost Player Computer"
+        "share_hosting open_hosting saved_games list_games Hosting attach ServerHost Player Computer"
         " HostUnavailable HostingEvent",
         package="failover.hosting",
     ),

@@ -30,7 +30,7 @@ from failover.hosting.script.process import ScriptProcess
 from failover.hosting.script.readiness import Readiness
 from failover.hosting.script.server import Server
 from failover.logs import player_logger
-from failover.node.member_internals import HostInternals
+from failover.node.member_internals import HostInternals, MemberInternals
 from failover.rooms import InvalidMove, Player, Reply
 from failover.rooms.own_server import PROBLEM_SIZE_MAX, Ability, OwnServer, ServerLink, Status, WorldLog
 from failover.util.signals import Signal
@@ -403,8 +403,9 @@ class Supervisor(OwnServer):
             if problem is not None or tunnel is not None:
                 self._settle()
             if problem is None and (is_silent or (tunnel is None and self._dialer.waiting_s >= WAIT_S)):
-                reason = f"{notice} Waiting for the server on {host.name}'s computer."
-                problem = HostUnavailable(host.name, reason.strip())
+                leader = MemberInternals(link.member).latest_leader  # after an outage, `host` is the old one
+                name = next((each.name for each in link.people if each.id == leader), host.name)
+                problem = HostUnavailable(name, f"{notice} Waiting for the server on {name}'s computer.".strip())
             if not notice and trio.current_time() < self._client.refused_at + NOTICE_S:
                 notice = f"The server on {host.name}'s computer is not accepting connections."
             # The tunnel leads to the former host until the log names the next server.

@@ -95,8 +95,8 @@ def parse(typed: str) -> str:
     letters = _letters(typed)
     if len(letters) != LETTERS:
         raise BadTicket(
-            f"expected a short code of {LETTERS} letters and digits, such as K7QF-3MDA ({SLOT_LETTERS + LETTERS} "
-            "for play over the internet), or a ticket that begins with failover1-"
+            f"a code has {LETTERS} letters and digits, such as K7QF-3MDA, or {SLOT_LETTERS + LETTERS} for play "
+            "over the internet; check the code, or paste a whole ticket"
         )
     _check_alphabet(letters)
     return f"{letters[:4]}-{letters[4:]}"

@@ -118,7 +118,7 @@ class Reader:
         self.serial = serial
         shown = self.frame.room
         stage = shown.stage
-        for event in events_between(shown, room, me):
+        for event in events_between(shown, room, me, self._inbox.kicked):
             if isinstance(event, PhaseChanged):
                 stage = 2 * room.match if event.phase == "playing" else stage | 1
             self._events.append((stage if isinstance(event, PhaseChanged) else 0, event))

@@ -58,7 +58,7 @@ class RoomInvitation:
                 title = self._title(room) if listed or room.is_listed else ""
                 is_full = len(room.people) >= room.capacity(self._game)
                 with suppress(Closed):  # this task is about to be canceled
-                    member.keep_invitation(listed=title, is_hidden=is_full)
+                    member.keep_invitation(listed=title, is_hidden=is_full or bool(room.ending))
             if invitation is not None and (invitation.code, invitation.ticket) != (self.code, self.ticket):
                 self.code = invitation.code
                 self.ticket = invitation.ticket
@@ -97,6 +97,6 @@ class RoomInvitation:
     def _title(self, room: RoomState) -> str:
         owner = next((each.name[:TITLE_NAME_MAX].strip() for each in room.people if each.is_owner), None)
         if not owner:
-            return "New room"
+            return self._notifier.reword("New room")
         seated = sum(not each.has_left for each in room.players)
-        return f"{owner}'s room ({seated}/{self._game.max_players})"
+        return owner + self._notifier.reword(f"'s room ({seated}/{self._game.max_players})")

@@ -77,7 +77,7 @@ class Link:
         plays: bool = True,
         continue_after_s: float | None = None,
     ) -> None:
-        self.notifier = Notifier()
+        self.notifier = Notifier(schema.reword)
         self.outbox = Outbox(self.notifier)
         self.inbox = Inbox()
         self.publisher = Publisher(schema, self.notifier, clock)
@@ -164,7 +164,11 @@ class Link:
     def on_event(self, event: failover.Event) -> None:
         """Handle one of the member's events."""
         self.connectivity.on_event(event)
-        if isinstance(event, failover.Rejoined) and event.kept_in and event.had_play:
+        if isinstance(event, failover.MemberLeft) and event.was_removed:
+            self.inbox.kicked.add(event.member)
+        elif isinstance(event, failover.MemberConnected):  # joining another copy of the game can undo a kick
+            self.inbox.kicked.discard(event.member)
+        elif isinstance(event, failover.Rejoined) and event.kept_in and event.had_play:
             self.outbox.on_play_discarded(self._run - 1)
             count = count_discarded(event.kept_in, event.kept_entries)
             self.notifier.announce(MovesDiscarded(count, event.kept_in))
@@ -256,7 +260,9 @@ class Link:
     def _publish(self) -> None:
         room = self._member.state.room
         while kicked := self._member.state.kicked_guests:
-            MemberInternals(self._member).record_kick(*kicked.popleft())
+            index, guest = kicked.popleft()
+            MemberInternals(self._member).record_kick(index, guest.name)
+            self.inbox.kicked.add(guest.id)
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
         try:

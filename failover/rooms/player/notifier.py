@@ -18,7 +18,9 @@ ANNOUNCEMENTS_MAX = 16
 class Notifier:
     """All parts of a `Link` share one notifier, so a task can wait for a condition on several of them."""
 
-    def __init__(self) -> None:
+    def __init__(self, reword: Callable[[str], str]) -> None:
+        self.reword = reword
+        """See `Schema.reword`."""
         self.run_soon = trio_caller()
         """Lets any thread run a callback in the member's trio loop."""
         self.changed = Signal()
@@ -31,6 +33,8 @@ class Notifier:
         """How often the program has asked for events."""
         self.announced = Signal()
         """Notified by `announce` and by `close`."""
+        self.screen: Callable[[list[RoomEvent]], None] | None = None
+        """Receives the announcements that would otherwise be printed. It must not block."""
         self._announcements: deque[tuple[int, RoomEvent]] = deque(maxlen=ANNOUNCEMENTS_MAX)
         """The latest events of `announce`, each with the value of `polls` before it was queued."""
         self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
@@ -53,6 +57,8 @@ class Notifier:
 
     def queue(self, event: RoomEvent) -> None:
         """Queue an event for the next poll, without waking anything."""
+        if isinstance(event, MoveRejected | RoomClosed):  # programs may compare `reason`, so that stays
+            event._reword(self.reword(str(event)))
         self._events.append(event)
 
     def reject(self, name: str, reply: Reply[Any], error: Exception) -> None:

@@ -27,8 +27,12 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
             idle_s = 0.0
         elif step.cancelled_caught:
             idle_s += POLL_S
-        if idle_s >= IDLE_S:
-            for event in notifier.take_announcements():
+        if idle_s < IDLE_S or not (events := notifier.take_announcements()):
+            continue
+        if screen := notifier.screen:
+            screen(events)
+        else:
+            for event in events:
                 output(_with_advice(event))
 
 

@@ -2,33 +2,36 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 from failover.rooms.events import MoveRejected, PhaseChanged, PlayerChanged, RoomEvent
 from failover.rooms.game import NO_SEAT, Player
 from failover.rooms.protocol.state import RoomState
 
 
-def events_between(before: RoomState, after: RoomState, me: bytes) -> Iterator[RoomEvent]:
+def events_between(
+    before: RoomState, after: RoomState, me: bytes, kicked: Container[bytes]
+) -> Iterator[RoomEvent]:
     """Yield the player and phase events that lead from one state to a later one."""
     receiver = after.find(me)
     old = _others(before, me)
     new = _others(after, me)
     for player in old.values():
         if player.id not in new:
-            yield _player_changed("left", player, receiver)
+            yield _player_changed("left", player, receiver, "was removed" if player.id in kicked else "")
     for player in new.values():
         if player.id not in old and before.revision:  # the first state is not news
             yield _player_changed("joined", player, receiver)
         if player.is_connected != (player.id not in old or old[player.id].is_connected):
-            yield _player_changed("reconnected" if player.is_connected else "disconnected", player, receiver)
+            change = "reconnected" if player.is_connected else "disconnected"
+            yield _player_changed(change, player, receiver, is_earlier=not before.revision)
     is_new_match = after.match != before.match
     if is_new_match and before.phase == "playing":
         yield PhaseChanged("over")
     if is_new_match and before.revision:
         yield PhaseChanged("playing")
     elif is_new_match:  # this player has just opened the room
-        text = "The match is in progress." if after.phase == "playing" else "The match started earlier."
+        text = "The match is in progress." if after.phase == "playing" else "A match started before you arrived."
         yield PhaseChanged("playing")._reword(text)
     if me in after.refusals and (is_new_match or me not in before.refusals):
         yield MoveRejected("on_join", after.refusals[me])
@@ -38,11 +41,13 @@ def events_between(before: RoomState, after: RoomState, me: bytes) -> Iterator[R
         yield PhaseChanged("over")
 
 
-def _player_changed(change: str, player: Player, receiver: Player | None) -> PlayerChanged:
-    event = PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat)
-    if receiver is not None and receiver.name.casefold() == player.name.casefold():
-        return event._reword(f"Another player named {player.name} {change}.")
-    return event
+def _player_changed(
+    change: str, player: Player, receiver: Player | None, verb: str = "", *, is_earlier: bool = False
+) -> PlayerChanged:
+    event = PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat, is_earlier)
+    is_namesake = receiver is not None and receiver.name.casefold() == player.name.casefold()
+    subject = f"Another player named {player.name}" if is_namesake else player.name
+    return event._reword(f"{subject} {verb or change}.")
 
 
 def _others(room: RoomState, me: bytes) -> dict[bytes, Player]:

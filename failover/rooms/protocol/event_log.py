@@ -109,6 +109,8 @@ class Inbox:
         self._last = 0
         """The number of the last event that was offered to this inbox, whoever its recipients were."""
         self._has_lost = False
+        self.kicked: set[bytes] = set()
+        """The IDs of the people who were kicked. The room's state shows only that they have left."""
 
     def follow(self, log: EventLog, room: RoomState, member: bytes, stored_index: int) -> None:
         """Start receiving the events after the state `room`, and those that the player's own arrival caused.

@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
 
+from failover.rooms.game import Player
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.state import RoomState
 from failover.util.signals import Signal
@@ -34,8 +35,8 @@ class RoomView:
     """The generation of the last command."""
     last_revisions: Mapping[bytes, int]
     """For each generation whose commands this member has applied, the last revision that this history includes."""
-    kicked_guests: deque[tuple[int, str]]
-    """The log index and the name of each kicked guest. The link takes the items out."""
+    kicked_guests: deque[tuple[int, Player]]
+    """Each kicked guest, with the log index of the kick. The link takes the items out."""
 
     def includes(self, generation: bytes, revision: int) -> bool:
         """Return whether this history is known to have passed through a state that a generation had."""

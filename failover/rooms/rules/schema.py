@@ -219,6 +219,10 @@ class Schema:
         """Return the name of one of the game's methods, with its class."""
         return f"{type(self.game).__name__}.{name}"
 
+    def reword(self, message: str) -> str:
+        """Return one of the library's messages in the terms that this game's players know."""
+        return message
+
     def new_working_copy(self) -> WorkingCopy:
         """Return what holds the game's objects for one period as host."""
         return new_working_copy(self.codec, self.observer)

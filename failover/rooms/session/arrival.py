@@ -192,8 +192,8 @@ class Arrival:
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(
-                f"This room is already open on this computer, as {summary.name}. Switch to that game, or close "
-                "it first."
+                f"This room is already open on this computer, as {summary.name}. Switch to that game, close it "
+                "first, or play under another name."
             ) from error
         except (StorageCorrupt, StorageCopied) as error:
             problem = "is damaged" if isinstance(error, StorageCorrupt) else "is a copy or an old backup"

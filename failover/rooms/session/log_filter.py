@@ -56,7 +56,7 @@ def _filter(record: logging.LogRecord) -> bool:
     if is_for_players(record):
         return True
     if record.exc_info:  # a bug, whose traceback must not be lost
-        record.msg = "unexpected error in the room"
+        record.msg = "unexpected error in the game"
         record.args = ()
         return True
     record.levelno = logging.INFO

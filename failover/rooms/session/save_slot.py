@@ -45,7 +45,7 @@ class SaveSlot:
         if invitation.code:
             summary = replace(summary, code=invitation.code)
         if latest := self._link.publisher.latest:
-            players = tuple(each.name for each in latest.room.players)
+            players = tuple(each.name for each in latest.room.players if not each.has_left)
             summary = replace(summary, version=self._game_version, players=players)
             # The next opening must read the world as this one does, even if the server never saves it again.
             if self._extension.is_from_peer():
@@ -88,7 +88,7 @@ class SaveSlot:
             archive_storage(options.runtime.storage_at(self.path), self.path, options.surroundings.entropy)
         except FailoverError as error:
             options.runtime.log_problem(
-                logging.WARNING, f"keeping the saved room, which cannot be archived: {error}"
+                logging.WARNING, f"keeping the saved game, which cannot be archived: {error}"
             )
         else:
             self.delete()

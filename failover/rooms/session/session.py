@@ -92,6 +92,11 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
             await session.wait_for_invitations()
             if session.link.misfit is not None:
                 raise session.link.misfit
+        except failover.FailoverError as error:
+            if options.schema.reword(str(error)) != str(error):
+                error.args = (options.schema.reword(str(error)),)
+            raise
+        else:
             session.slot.update()
             nursery.start_soon(print_unread, session.link.notifier, options.runtime.print_line)
             yield session
@@ -183,7 +188,7 @@ class Session:
             if self.state is SessionState.ARRIVING or not is_expected:
                 raise
             cause = error.__cause__ if isinstance(error, failover.MachineFailed) else None
-            reason = f"The room was closed by an error: {cause or error}"
+            reason = self._options.schema.reword(f"The room was closed by an error: {cause or error}")
             self._options.runtime.log_problem(logging.ERROR, reason, cause)
         finally:
             self._settle_saved_room()
@@ -305,7 +310,7 @@ class Session:
 
     def _close_link(self, reason: str) -> None:
         if unsent := self.link.close(reason, is_requested=self._close_requested.is_set()):
-            message = f"the room was closed before these could be sent: {', '.join(unsent)}"
+            message = f"the game was closed before these could be sent: {', '.join(unsent)}"
             self._options.runtime.log_problem(logging.WARNING, message)
 
     def _settle_saved_room(self) -> None:
@@ -336,6 +341,6 @@ async def _report_disk_errors(member: Member[RoomView], runtime: Runtime) -> NoR
         await trio.sleep(DISK_GRACE_S)
         problem = internals.storage_error
         if problem and not reported:
-            message = f"cannot save the room, so the game may stall until this is fixed: {problem}"
+            message = f"cannot save the game, so it may stall until this is fixed: {problem}"
             runtime.log_problem(logging.WARNING, message)
         reported = problem

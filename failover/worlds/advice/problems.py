@@ -388,7 +388,7 @@ class Survey:
     def _unsupported(self, cls: type, place: _Place, problem: str, alternative: str = "") -> None:
         if cls in self._available and cls not in self._catalog.codecs:
             package = cls.__module__.partition(".")[0]
-            self._report(place, f"is a {cls.__name__}; import {package} before the room opens")
+            self._report(place, f"is a {cls.__name__}; import {package} before the game opens")
             return
         remedy = f"add adapter({self._suggest.name(cls).text}, dump=..., load=...)"
         is_iterator = hasattr(cls, "__next__") and not issubclass(cls, io.IOBase)

@@ -121,7 +121,7 @@ class Catalog:
         if len(set(map(id, best))) == 1:
             return best[0]
         if not short_name:
-            raise Mismatch(f"holds a {name!r:.80}, but the game had not imported its module when the room opened")
+            raise Mismatch(f"holds a {name!r:.80}, but its module had not been imported when the game opened")
         problem = "fits several entries of" if best else "is not in"
         alias = name if best else short_name
         raise Mismatch(

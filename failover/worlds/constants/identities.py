@@ -159,7 +159,7 @@ class Identities:
             entries = zip(self.catalog.tables[table], self.tables[table], strict=True)
             if any(each is not function and other == fingerprint for each, other in entries):
                 self.notices.warn(
-                    f"a saved room cannot distinguish some functions in {_short(table)}, so reordering "
+                    f"a saved game cannot distinguish some functions in {_short(table)}, so reordering "
                     f"{_short(table)} would swap them; put them in a dict with named keys"
                 )
 
@@ -329,7 +329,7 @@ class Resolver:
 
     def _warn_of_guess(self, table: str, reason: str) -> None:
         self._current.notices.warn(
-            f"assuming that the entries of {_short(table)} have kept their positions since the room was stored, "
+            f"assuming that the entries of {_short(table)} have kept their positions since the game was saved, "
             f"because {reason}"
         )
 

@@ -77,7 +77,7 @@ def install_clock(package: ModuleType, notices: Notices) -> None:
                 elif _is_timestamp(value):
                     notices.warn(
                         f"{namespace.__name__}.{name} holds the system's time, but room_clock starts near zero; "
-                        "set it to 0 before the room opens, or store it and set it to ctx.time in setup"
+                        "set it to 0 before the game opens, or store it and set it to ctx.time in setup"
                     )
     if not any(each in _patched for each in modules):
         raise UsageError(
@@ -90,7 +90,7 @@ def warn_of_saved_times(values: list[Any], notices: Notices) -> None:
     """Warn if the values of a stored state predate `room_clock`."""
     if any(map(_is_timestamp, values)):
         notices.warn(
-            "the state holds a reading of time.time(), but room_clock starts near zero; if the room was saved "
+            "the state holds a reading of time.time(), but room_clock starts near zero; if the game was saved "
             "without that entry, convert such readings in migrate, where the model has the room's clock"
         )
 

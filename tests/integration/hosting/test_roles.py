@@ -176,7 +176,7 @@ async def test_a_removed_host_stops_its_server_before_the_game_closes(arena):
     await until(lambda: ben.hosting.is_closed)
     assert ben.epoch is None
     assert ben.events[-1] == RoomClosed("You were removed from the room.")
-    assert str(ben.hosting.prompt) == "You were removed from the room."
+    assert str(ben.hosting.prompt) == "You were removed from the game."
     assert (await host_among(ada)).world == "Ben's"
 
 

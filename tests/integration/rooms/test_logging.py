@@ -63,7 +63,7 @@ async def test_a_traceback_is_kept_without_the_low_level_message(nursery, caplog
         task_status.started()
 
     await nursery.start(in_room)
-    assert warnings(caplog) == ["unexpected error in the room"]
+    assert warnings(caplog) == ["unexpected error in the game"]
     assert "KeyError: 'bug'" in caplog.text
 
 

@@ -63,9 +63,12 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.recovery.pauses.outage_watch",
         "failover.node.recovery.replay",
         "failover.state.application",
+        "failover.storage.file_lock.is_locked",
     ),
     "ui": (
         "failover.ui",
+        "failover.rooms.codes.is_same_name",
+        "failover.rooms.saved.rooms_folder",
         "failover.encoding.text_order",
         *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
         *(f"failover.hosting.{name}" for name in failover.hosting.__all__),

@@ -131,7 +131,7 @@ def test_a_whole_modules_variables_may_differ_between_runs(model, caplog):
     saved = migrated(schema, room._room)
     data, _ = schema.new_working_copy().edit(saved_world(saved), lambda world: None)
     assert "model.font" in schema.load_world(schema.with_state(saved, data)).variables
-    assert "stored without model.score" in caplog.text
+    assert "saved without model.score" in caplog.text
 
 
 def test_a_saved_constant_keeps_its_identity_when_it_becomes_a_stored_variable(model):

@@ -113,7 +113,7 @@ async def test_the_lobby_lists_a_closed_tab_and_the_screen_can_remove_it(tv, pho
     phones[0].is_locked = True
     await tv.shows("offline Ada")
     tv.press("R", "R", "R", "Enter")
-    await tv.shows("Ada left")
+    await tv.shows("Ada was removed")
 
 
 async def test_each_step_and_each_revealed_answer_has_a_sound(tv, phones):
