@@ -2,12 +2,13 @@
 
     from failover.ui.pygame import Overlay, start_screen  # or failover.ui.pyglet, or failover.ui.terminal
 
-This module has the `Theme`, and the models from which you can draw screens of your own. The package uses only the
-library's public API. Each module imports only those listed above it:
+This module has the `Theme`, and the models from which you can draw screens of your own. Each module imports only
+those listed above it:
 
     launcher.py         opens games in the background, and remembers the player's name
     start_model.py      what a start screen shows
     overlay_model.py    what an overlay shows
+    transcript.py       which lines a terminal prints
     terminal.py         the front end for a terminal
     theme.py            colors and fonts
     layout.py           arranges boxes, text and buttons on cards

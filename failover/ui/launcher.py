@@ -1,8 +1,7 @@
-"""Does the I/O of a start screen: opens games in the background, lists the saved ones, and stores the name."""
+"""Does the I/O of a start screen: opens games in the background, lists them, and stores the name."""
 
 from __future__ import annotations
 
-import os
 import re
 import threading
 from concurrent.futures import Future, InvalidStateError
@@ -10,11 +9,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
-import platformdirs
-
-from failover import UsageError
-from failover.hosting import Hosting, saved_games, share_hosting
-from failover.rooms import Room, SavedRoom, create_room, join_room, resume_room, saved_rooms
+from failover import FailoverError, ListedGame, UsageError
+from failover.hosting import Hosting, list_games, saved_games, share_hosting
+from failover.rooms import Room, SavedRoom, create_room, join_room, list_rooms, resume_room, saved_rooms
+from failover.rooms.saved import rooms_folder
 
 View = TypeVar("View")
 Lobby = TypeVar("Lobby")
@@ -50,6 +48,24 @@ class Launcher:
     def has_server(self) -> bool:
         """Whether the library runs the game's server script."""
         return self._options.get("server") is not None
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether the options include `listed=True`, so that the screen shows the games on the local network."""
+        return bool(self._options.get("listed"))
+
+    def start_searching(self) -> Future[tuple[ListedGame, ...]]:
+        """Search the local network in a thread, which takes a second. Without a network, it finds nothing."""
+        found: Future[tuple[ListedGame, ...]] = Future()
+
+        def run() -> None:
+            games: tuple[ListedGame, ...] = ()
+            with suppress(FailoverError, OSError):
+                games = list_games(self._game) if isinstance(self._game, str) else list_rooms(self._game)
+            found.set_result(games)
+
+        threading.Thread(target=run, name="failover search", daemon=True).start()
+        return found
 
     def list_saved(self) -> list[SavedRoom]:
         """Return the games that this computer can resume, newest first."""
@@ -107,6 +123,10 @@ class Launcher:
         return opened
 
 
+def room_of(game: OpenGame) -> Room[Any, Any, Any]:
+    """Return the room, or the one beneath a `Hosting`."""
+    return game._room if isinstance(game, Hosting) else game
+
+
 def _name_file() -> Path:
-    folder = os.environ.get("FAILOVER_ROOMS") or platformdirs.user_data_path("failover-rooms", appauthor=False)
-    return Path(folder) / "player-name.txt"
+    return rooms_folder() / "player-name.txt"

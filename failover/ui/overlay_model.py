@@ -123,6 +123,7 @@ class OverlayModel:
         self._host_name = game.host_name
         self._replaced_host_name = ""
         """The previous host, until a notice has reported the migration. `host_name` can change before that."""
+        self._code = self._short_code()
         self._epoch: Epoch | None = None
         self._lost_host_name = ""
         """The player whose disconnection the notice about a migration has already reported."""
@@ -158,7 +159,7 @@ class OverlayModel:
         if with_players or lobby_text:
             players = _room_rows(game) if isinstance(game, Room) else _hosting_rows(game)
         return OverlayState(
-            code="" if game.code == game.ticket else game.code,
+            code=self._short_code(),
             ticket=game.ticket,
             host_name=game.host_name,
             prompt=prompt,
@@ -170,6 +171,10 @@ class OverlayModel:
             is_closed=game.is_closed,
             has_ended=isinstance(game, Hosting) and game.has_ended,
         )
+
+    def _short_code(self) -> str:
+        code = self._game.code
+        return "" if code == self._game.ticket else code
 
     def _shows_lobby(self, room: Room[Any, Any, Any]) -> bool:
         if room.is_closed or not self._lobby:
@@ -204,6 +209,10 @@ class OverlayModel:
             if text := self._describe(event):
                 self.notify(text)
         self._follow_host(self._game.host_name)  # no event names the host after a resume or a rejoin
+        code = self._short_code()
+        if code and self._code not in ("", code) and not self._game.is_closed:
+            self.notify(describe_new_code(code))
+        self._code = code or self._code
         self._get_ready()  # a resumed room enters its lobby later
 
     def _follow_host(self, name: str) -> None:
@@ -213,7 +222,7 @@ class OverlayModel:
 
     def _describe(self, event: object) -> str:
         match event:
-            case HostChanged(epoch=self._epoch):  # repeated after an outage
+            case HostChanged(epoch=self._epoch) | PlayerChanged(is_earlier=True):  # these are not news
                 return ""
             case HostChanged():
                 self._epoch = event.epoch
@@ -242,7 +251,7 @@ class OverlayModel:
         departure = self._host_departure
         self._host_departure = ""
         own_name = self._game.player.name if isinstance(self._game, Room) else self._game.name
-        if event.cause == "founded":
+        if event.cause == "founded" or not (previous or departure):  # the player knows no other host
             return departure
         if event.cause not in _FAILURES:
             return f"{departure} {event}".strip()
@@ -250,6 +259,11 @@ class OverlayModel:
             return f"{event.name} is now the host."
         self._lost_host_name = "" if departure else previous
         return f"{_FAILURES[event.cause].format(previous)} {event.name} is now the host."
+
+
+def describe_new_code(code: str) -> str:
+    """Return the notice about a code that has replaced another, as after a kick."""
+    return f"The new code is {code}."
 
 
 def _awaited(room: Room[Any, Any, Any]) -> list[Player]:

@@ -7,15 +7,16 @@ from concurrent.futures import Future
 from datetime import datetime
 from typing import Literal
 
-from failover import BadSettings, FailoverError, Prompt, Unreachable, UsageError
+from failover import BadSettings, FailoverError, ListedGame, Prompt, Unreachable, UsageError
 from failover.hosting import Hosting
 from failover.rooms import Reply, SavedRoom
-from failover.ui.launcher import Launcher, OpenGame, Target
+from failover.rooms.codes import is_same_name
+from failover.ui.launcher import Launcher, OpenGame, Target, room_of
 
 NAME_BYTES_MAX = 64
 SENTENCE_MAX = 160
 
-Place = Literal["name", "host", "code", "saved"]
+Place = Literal["name", "recent", "host", "code", "listed", "saved"]
 
 
 class StartModel:
@@ -29,8 +30,10 @@ class StartModel:
         """The contents of the name field. It starts with the name that the player used last."""
         self.code: str = ""
         """The contents of the field for a code or a ticket."""
-        self.saved: list[SavedRoom] = launcher.list_saved()
+        self.saved: list[SavedRoom] = []
         """The games that the player can continue, newest first."""
+        self.listed: tuple[ListedGame, ...] | None = None
+        """With `listed=True`, the games on the local network. It is None until `poll` has searched once."""
         self.progress: str = ""
         """What the screen is waiting for, such as "Connecting", or "" if no game is being opened."""
         self.prompt: Prompt[Reply[None]] | None = None
@@ -40,7 +43,20 @@ class StartModel:
         self.error: str = ""
         """A sentence on why the last attempt has failed, or ""."""
         self.place: Place = "name"
-        """The part of the screen to which `progress` and `error` belong: "name", "host", "code" or "saved"."""
+        """The part of the screen to which `progress` and `error` belong."""
+        self._search = launcher.start_searching() if launcher.is_listed else None
+        self._interrupted: list[SavedRoom] = []
+        self._list_saved()
+
+    @property
+    def is_listed(self) -> bool:
+        """Whether the screen has a list of the games on the local network."""
+        return self._search is not None
+
+    @property
+    def recent(self) -> SavedRoom | None:
+        """The item of `saved` to offer first, if any: the newest one of `name` that `was_interrupted`."""
+        return next((each for each in self._interrupted if is_same_name(each.name, self.name)), None)
 
     def host(self) -> None:
         """Start creating a game."""
@@ -56,6 +72,16 @@ class StartModel:
         else:
             self._fail("code", "Enter the code that another player's screen shows.")
 
+    def join_listed(self, game: ListedGame) -> None:
+        """Start joining an item of `listed`."""
+        if self.check_name():
+            self._open(game.code, "listed", "Connecting")
+
+    def resume_recent(self) -> None:
+        """Start opening `recent`, if there is one."""
+        if recent := self.recent:
+            self._open(recent, "recent", "Opening the saved game")
+
     def resume(self, saved: SavedRoom) -> None:
         """Start opening an item of `saved`, under the name with which it was played."""
         self._open(saved, "saved", "Opening the saved game")
@@ -69,10 +95,14 @@ class StartModel:
         self.has_ended = False
         if opening is not None and not opening.cancel() and opening.exception() is None:
             opening.result().close()
+            self._list_saved()  # the game may have turned out to have ended, or to have no seat for this player
 
     def poll(self) -> OpenGame | None:
         """Return the game once it is open and has any server. A failure sets `error`, but a bug is raised."""
         opening = self._opening
+        if opening is None and self._search is not None and self._search.done():
+            self.listed = self._search.result()
+            self._search = self._launcher.start_searching()
         if opening is None or not opening.done():
             return None
         try:
@@ -81,16 +111,18 @@ class StartModel:
             if type(error) in (UsageError, BadSettings):
                 raise
             self._fail(self.place, self._explain(error))
-            self.saved = self._launcher.list_saved()
+            self._list_saved()
             return None
         prompt = game.prompt if self._launcher.has_server else None
         if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
             self.prompt = prompt
             self.has_ended = isinstance(game, Hosting) and game.has_ended
-            if isinstance(game, Hosting) and game._room.is_closed:  # `Hosting.is_closed` would need a poll
+            room_of(game)._divert_printing(lambda events, prompt: None)
+            if room_of(game).is_closed:  # `Hosting.is_closed` would need a poll
                 self._fail(self.place, prompt.text)
-                self.saved = self._launcher.list_saved()
             return None
+        if self.prompt is not None:
+            room_of(game)._divert_printing(None)
         self._opening = None
         self.cancel()
         return game
@@ -114,7 +146,11 @@ class StartModel:
             others.remove(saved.name)
         players = f"{saved.name} with {', '.join(others)}" if others else saved.name
         when = datetime.fromtimestamp(saved.saved_at)
-        return players, f"{when:%b} {when.day}, {when:%H:%M}"
+        return players, f"{'Ended ' if saved.has_ended else ''}{when:%b} {when.day}, {when:%H:%M}"
+
+    def _list_saved(self) -> None:
+        self.saved = self._launcher.list_saved()
+        self._interrupted = [each for each in self.saved if each.was_interrupted()]
 
     def _open(self, target: Target, place: Place, progress: str) -> None:
         self.cancel()

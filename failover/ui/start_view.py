@@ -3,20 +3,30 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from failover import Prompt
-from failover.rooms import SavedRoom
 from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
 from failover.ui.start_model import Place, StartModel
 from failover.ui.theme import Theme
 
 WIDTH = 440
-SAVED_PER_PAGE = 2
+ROWS_PER_PAGE = 2
 LENGTHS_MAX = {"name": 64, "code": 4096}
+
+
+class _Row(NamedTuple):
+    """A button for a saved or a listed game."""
+
+    name: str
+    text: str
+    detail: str
+    run: Callable[[], None]
 
 
 class StartView(Screen):
@@ -26,7 +36,7 @@ class StartView(Screen):
         super().__init__(toolkit, theme)
         self._model = model
         self._title = title
-        self._page = 0
+        self._pages: Counter[Place] = Counter()
         self._after_caret = 0
         """How many characters of the selected field follow the caret."""
         self._is_all_marked = False
@@ -34,7 +44,7 @@ class StartView(Screen):
         self._dots = ""
         self._size = (0, 0)
         self._choices: object = None
-        self._select_field("code" if model.name else "name")
+        self._select_field(self._first_choice() if model.name else "name")
 
     def update(self, size: Size, now: float) -> None:
         """Lay out `cards` for this frame."""
@@ -45,7 +55,7 @@ class StartView(Screen):
         if choices != self._choices:
             self._choices = choices
             self._size = (0, 0)
-            self._select_field("" if prompt else "code")
+            self._select_field("" if prompt else self._first_choice())
             self._delay_clicks()
         card = self._centered(partial(self._build_prompt, prompt) if prompt else self._build, size)
         if self.cards and size == self._size:  # a message must not move the buttons above it
@@ -56,6 +66,8 @@ class StartView(Screen):
     def on_text(self, text: str) -> None:
         """Insert typed or pasted text into the selected field."""
         if text := re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff\ufeff]", "", text):
+            if self._selected == "recent":
+                self._select_field("code")
             before, after = self._split_at_caret()
             self._set_field(before + text, after)
 
@@ -86,16 +98,19 @@ class StartView(Screen):
 
     def _activate(self, button: Button) -> None:
         super()._activate(button)
-        if self._model.error and self._model.place in LENGTHS_MAX and button.name in ("host", "join"):
+        if self._model.error and self._model.place in LENGTHS_MAX and button.name.startswith(("host", "join")):
             self._select_field(self._model.place)
 
     def _submit(self) -> None:
         buttons = self._buttons(self.cards[0]) if self.cards else {}
         button = buttons.get("join" if self._selected == "code" else self._selected)
         if self._selected == "name":
-            self._select_field("code")
+            self._select_field(self._first_choice())
         elif button and (button.is_enabled or self._model.prompt):  # a prompt delays only the mouse
             self._activate(button)
+
+    def _first_choice(self) -> str:
+        return "recent" if self._model.recent and not self._model.code else "code"
 
     def _select_field(self, name: str) -> None:
         self._selected = name
@@ -125,8 +140,8 @@ class StartView(Screen):
         self.on_text(self._toolkit.paste().strip())
         self._is_all_marked = False
 
-    def _turn_page(self) -> None:
-        self._page += 1
+    def _turn_page(self, place: Place) -> None:
+        self._pages[place] += 1
 
     def _build_prompt(self, prompt: Prompt[Any], style: Style) -> Card:
         card = CardBuilder(style, WIDTH, padding=24)
@@ -145,7 +160,15 @@ class StartView(Screen):
         self._append_caption(card, "Your name")
         self._add_field(card, "name", card.inner_width, "")
         self._end_row(card, "name")
-        host = self._opening_button("host", Button("host", "Host a game", model.host, is_main=not model.code))
+        recent = model.recent
+        if recent is not None:
+            players, when = model.describe(recent)
+            others = players.removeprefix(recent.name).strip()
+            row = _Row("recent", f"Continue {others or 'your game'}", when, model.resume_recent)
+            self._append_row(card, "recent", row, is_main=not model.code)
+        self._append_status(card, "recent")
+        is_main = not model.code and recent is None
+        host = self._opening_button("host", Button("host", "Host a game", model.host, is_main=is_main))
         card.add_button(Rect(card.left, card.y, card.inner_width, BUTTON_HEIGHT), host)
         self._end_row(card, "host")
         self._append_caption(card, "Or join with a code or a ticket")
@@ -155,8 +178,9 @@ class StartView(Screen):
         paste = Button("paste", "Paste", partial(self._paste, "code"))
         card.add_button(Rect(card.right - 68, card.y, 68, BUTTON_HEIGHT), paste)
         self._end_row(card, "code")
-        if model.saved or model.place == "saved":
-            self._append_saved(card)
+        if model.is_listed:
+            self._append_listed(card)
+        self._append_saved(card)
         card.y -= GAP
         return card.finish()
 
@@ -169,9 +193,13 @@ class StartView(Screen):
         card.y -= GAP / 2
 
     def _end_row(self, card: CardBuilder, place: Place) -> None:
+        card.y += BUTTON_HEIGHT + GAP
+        self._append_status(card, place)
+        card.y += GAP
+
+    def _append_status(self, card: CardBuilder, place: Place) -> None:
         model = self._model
         theme = card.style.theme
-        card.y += BUTTON_HEIGHT + GAP
         if model.place == place and model.error:
             card.append_paragraph(model.error, theme.error, SMALL_SIZE)
         elif model.place == place and model.progress:
@@ -179,7 +207,6 @@ class StartView(Screen):
             card.add_text(model.progress + self._dots, card.left, card.y + 12, theme.warning, SMALL_SIZE)
             card.add_button(Rect(card.right - 68, card.y, 68, 24), cancel, SMALL_SIZE)
             card.y += 24 + GAP
-        card.y += GAP
 
     def _add_field(self, card: CardBuilder, name: Place, width: float, placeholder: str) -> None:
         style = card.style
@@ -206,29 +233,52 @@ class StartView(Screen):
             x = rect.x + 10 + style.width_of(text[start:caret])
             card.add_box(Rect(x, middle - 10, 1.5, 20), theme.text, radius=0, layer=4)
 
-    def _append_saved(self, card: CardBuilder) -> None:
-        saved = self._model.saved
-        if self._page * SAVED_PER_PAGE >= len(saved):
-            self._page = 0
-        first = self._page * SAVED_PER_PAGE
-        caption_y = card.y
-        self._append_caption(card, "Or continue a game")
-        card.y += GAP / 2
-        for index, each in enumerate(saved[first : first + SAVED_PER_PAGE], first):
-            self._add_saved(card, index, each)
-            card.y += BUTTON_HEIGHT + GAP
-        if len(saved) > SAVED_PER_PAGE:
-            more = Button("more", "Older" if first + SAVED_PER_PAGE < len(saved) else "Newest", self._turn_page)
-            card.add_button(Rect(card.right - 68, caption_y - 2, 68, 22), more, SMALL_SIZE)
-        card.y -= BUTTON_HEIGHT + GAP
-        self._end_row(card, "saved")
+    def _append_listed(self, card: CardBuilder) -> None:
+        model = self._model
+        rows = [
+            _Row(f"join {each.code}", each.title, each.code, partial(model.join_listed, each))
+            for each in model.listed or ()
+        ]
+        caption = "Or join a game on this network" if rows else f"Searching this network for games{self._dots}"
+        self._append_list(card, "listed", caption, rows)
 
-    def _add_saved(self, card: CardBuilder, index: int, saved: SavedRoom) -> None:
+    def _append_saved(self, card: CardBuilder) -> None:
+        model = self._model
+        recent = model.recent
+        rows = [
+            _Row(f"saved {index}", *model.describe(each), partial(model.resume, each))
+            for index, each in enumerate(model.saved)
+            if each != recent
+        ]
+        if rows or model.place == "saved":
+            self._append_list(card, "saved", f"Or continue {'another' if recent else 'a'} game", rows)
+
+    def _append_list(self, card: CardBuilder, place: Place, caption: str, rows: list[_Row]) -> None:
+        if self._pages[place] * ROWS_PER_PAGE >= len(rows):
+            self._pages[place] = 0
+        first = self._pages[place] * ROWS_PER_PAGE
+        caption_y = card.y
+        self._append_caption(card, caption)
+        card.y += GAP / 2
+        for row in rows[first : first + ROWS_PER_PAGE]:
+            self._append_row(card, place, row)
+        if len(rows) > ROWS_PER_PAGE:
+            left = len(rows) - first - ROWS_PER_PAGE
+            more = Button(
+                f"more {place}", f"{left} more" if left > 0 else "First", partial(self._turn_page, place)
+            )
+            card.add_button(Rect(card.right - 68, caption_y - 2, 68, 22), more, SMALL_SIZE)
+        self._append_status(card, place)
+        card.y += GAP
+
+    def _append_row(self, card: CardBuilder, place: Place, row: _Row, *, is_main: bool = False) -> None:
         style = card.style
-        players, when = self._model.describe(saved)
         middle = card.y + BUTTON_HEIGHT / 2
-        button = self._opening_button("saved", Button(f"saved {index}", "", partial(self._model.resume, saved)))
+        button = self._opening_button(place, Button(row.name, "", row.run, is_main=is_main))
         card.add_button(Rect(card.left, card.y, card.inner_width, BUTTON_HEIGHT), button)
-        card.add_text(when, card.right - 12, middle, style.theme.hint, SMALL_SIZE, align="right")
-        room = card.inner_width - 36 - style.width_of(when, SMALL_SIZE)
-        card.add_text(style.shorten(players[:100], room), card.left + 12, middle, style.theme.text)
+        detail_color = style.theme.text if is_main else style.theme.hint
+        card.add_text(row.detail, card.right - 12, middle, detail_color, SMALL_SIZE, align="right")
+        width = card.inner_width - 36 - style.width_of(row.detail, SMALL_SIZE)
+        text = style.shorten(row.text[:100], width, is_bold=is_main)
+        card.add_text(text, card.left + 12, middle, style.theme.text, is_bold=is_main)
+        card.y += BUTTON_HEIGHT + GAP

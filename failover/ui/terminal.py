@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import difflib
 import io
 import queue
-import re
 import sys
 import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, overload
 
 from failover import Prompt
 from failover.hosting import Hosting
-from failover.rooms import GameTypes, PhaseChanged, Reply, Resumed, Room, is_tryout
-from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
+from failover.rooms import GameTypes, Reply, Room, SavedRoom, is_tryout
+from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View, room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.start_model import StartModel
+from failover.ui.transcript import HINTS, HOLD_S, Transcript, describe_prompt
 
 __all__ = ["Overlay", "start_screen"]
 
 POLL_S = 0.05
 SAVED_MAX = 9
+INTERRUPTED_READ_S = 0.3
+"""Windows takes up to 0.1 s to end a read after Ctrl+C."""
 
 
 @overload
@@ -65,18 +69,44 @@ def _ask_for_name(model: StartModel) -> None:
         _write(model.error)
 
 
+def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Callable[[], None]]:
+    """Print the games other than the default, and return how to open each, by its number."""
+    games: list[tuple[str, Callable[[], None]]] = []
+    for saved in model.saved[:SAVED_MAX]:
+        games.append(("" if saved == default else _describe_saved(saved), partial(model.resume, saved)))
+    if model.is_listed:
+        _write("Searching this network for games...")
+        for _ in range(2):  # the first result may be as old as the previous question
+            model.listed = None
+            while model.poll() is None and model.listed is None:
+                time.sleep(POLL_S)
+        for game in model.listed or ():
+            games.append((f"join {game.title}, code {game.code}", partial(model.join_listed, game)))
+    for number, (text, _) in enumerate(games, 1):
+        if text:
+            _write(f"  Type {number} to {text}.")
+    if model.is_listed:
+        _write(f"  {'' if model.listed else 'No game was found. '}Type /search to search again.")
+    return {str(number): open_game for number, (_, open_game) in enumerate(games, 1)}
+
+
+def _describe_saved(saved: SavedRoom) -> str:
+    players, when = StartModel.describe(saved)
+    return f"continue as {players} ({when})"
+
+
 def _ask_for_game(model: StartModel) -> OpenGame | None:
-    saved = {str(number): each for number, each in enumerate(model.saved[:SAVED_MAX], 1)}
-    for number, each in saved.items():
-        players, when = model.describe(each)
-        _write(f"  Type {number} to continue as {players} ({when}).")
-    model.code = _keyboard.ask("Enter a code to join a game, or nothing to host one: ")
-    if model.code in saved:
-        model.resume(saved[model.code])
-    elif model.code:
-        model.join()
-    else:
-        model.host()
+    recent = model.recent if sys.stdin.isatty() else None  # a piped answer cannot depend on what was played today
+    question = "Enter a code to join a game, or nothing to host one: "
+    if recent is not None:
+        question = f"Press Enter to {_describe_saved(recent)}.\n"
+        question += "Or enter a code to join a game, or /host to host one: "
+    answers = {"": model.resume_recent if recent else model.host, "/host": model.host, "host": model.host}
+    model.code = "/search"
+    while model.code.lower() == "/search":
+        games = _list_games(model, recent)
+        model.code = _keyboard.ask(question)
+    (answers | games).get(model.code.lower(), model.join)()
     _write(f"{model.progress}...")
     try:
         while (opened := model.poll()) is None and model.progress:
@@ -85,6 +115,7 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
             time.sleep(POLL_S)
     except KeyboardInterrupt:
         model.cancel()
+        _keyboard.on_interrupt()
         return None
     return opened
 
@@ -92,16 +123,18 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
 def _wait_for_server(model: StartModel) -> OpenGame | None:
     lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
     _keyboard.send_lines_to(lines.put)
-    _write(f"The game {'has ended' if model.has_ended else 'has no server yet'}. Press Ctrl+C to go back.")
-    printed = ""
+    transcript = Transcript()
+    _write("\n".join(transcript.follow_prompt(model.prompt, time.monotonic())))
+    _write(f"{'The game has ended. ' if model.has_ended else ''}Press Ctrl+C to go back.")
     while (opened := model.poll()) is None and model.progress:
-        text = _describe_prompt(model.prompt)
-        if _without_countdown(text) != printed:
-            printed = _without_countdown(text)
+        for text in transcript.follow_prompt(model.prompt, time.monotonic()):
             _write(text)
-        line = None if lines.empty() else lines.get()
-        if line and model.prompt and (choice := model.prompt.find(line.lower().removeprefix("/"))):
-            choice.choose()
+        if line := None if lines.empty() else lines.get():
+            choice = transcript.prompt and transcript.prompt.find(line.lower().removeprefix("/"))
+            if choice:
+                choice.choose()
+            else:
+                _write(f"{line} is not available now.")
         time.sleep(POLL_S)
     return opened
 
@@ -125,16 +158,16 @@ class Overlay:
         self._game = game
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._lock = threading.RLock()
-        """The polling thread and the keyboard's thread both print, and both use the fields below."""
-        self._printed: dict[str, str] = {}
-        self._state = self._model.state()
-        """What was printed last. A command acts on this, and so never on a choice that the player has not seen."""
+        """The polling thread, the keyboard's thread and timers all print, and all use the fields below."""
+        self._transcript = Transcript(has_host_events=isinstance(game, Hosting))
+        self._update_at: float | None = None
         self._lines: list[str] = []
+        self._has_reader = False
         self._has_input_ended = False
         self._changed: Reply[None] = Reply()
-        self._named_host = ""
         self._print_changes()
         game.add_listener(self._print_changes)
+        room_of(game)._divert_printing(partial(_call_later, 0, self._print_unread))
         _keyboard.send_lines_to(self._on_line)
 
     def lines(self) -> list[str]:
@@ -143,6 +176,7 @@ class Overlay:
         Once the input has ended, as after Ctrl+D, and all lines have been returned, this closes the game.
         """
         with self._lock:
+            self._has_reader = True
             lines = self._lines
             self._lines = []
             is_finished = self._has_input_ended and not lines
@@ -152,6 +186,7 @@ class Overlay:
 
     async def read_line(self) -> str | None:
         """Wait for the game's next line, under asyncio or trio. Return None once the input or the game ends."""
+        self._has_reader = True
         while True:
             with self._lock:
                 if self._lines:
@@ -163,35 +198,23 @@ class Overlay:
 
     def _print_changes(self, events: Sequence[object] = ()) -> None:
         with self._lock:
-            state = self._state = self._model.state(with_players=False)
-            if not state.is_closed and not state.has_ended:
-                self._print_if_new("code", _describe_code(state))
-            self._print_notices("" if state.has_ended else state.host_name)
-            for event in events:
-                if event in (PhaseChanged("playing"), Resumed()):  # in a window, the dialog disappears instead
-                    _write(str(event))
-            self._print_if_new("prompt", _describe_prompt(state.prompt))
-            if state.prompt is None or not state.prompt.is_urgent:
-                self._print_if_new("lobby", _describe_lobby(state))
-                self._print_if_new("actions", " ".join(_HINTS[each.name] for each in state.lobby_actions))
+            now = time.monotonic()
+            state = self._model.state(with_players=False)
+            for text in self._transcript.update(state, self._model.take_notices(), events, now):
+                _write(text)
+            update_at = self._transcript.next_update(now)
+            if update_at is not None and update_at != self._update_at:  # the game may poll only for events
+                _call_later(update_at - now + POLL_S, self._print_changes)
+            self._update_at = update_at
             if state.is_closed:
                 self._wake_reader()
 
-    def _print_notices(self, host_name: str) -> None:
-        """A terminal has no badge, and no migration names the host of a game that was resumed or rejoined."""
-        notices = self._model.take_notices()
-        if host_name and not self._named_host:
-            notices.insert(0, f"{host_name} is the host. Type /help for the commands.")
-        elif host_name not in ("", self._named_host) and f"{host_name} is now the host" not in " ".join(notices):
-            notices.append(f"{host_name} is the host.")
-        self._named_host = host_name or self._named_host
-        for notice in notices:
-            _write(notice)
-
-    def _print_if_new(self, part: str, text: str) -> None:
-        if text and _without_countdown(text) != self._printed.get(part):
-            _write(text)
-        self._printed[part] = _without_countdown(text)
+    def _print_unread(self, events: Sequence[object], prompt: Prompt[Any] | None) -> None:
+        """Show a pause or a split to the player of a game that is blocked, and so cannot poll."""
+        with self._lock:
+            resumed = self._transcript.follow_pause(events)
+            for text in [*resumed, *self._transcript.show_prompt(prompt, time.monotonic())]:
+                _write(text)
 
     def _wake_reader(self) -> None:
         changed = self._changed
@@ -209,22 +232,32 @@ class Overlay:
     def _run_command(self, line: str) -> bool:
         """Return False if the line is not one of the overlay's commands."""
         word, _, argument = line.partition(" ")
-        state = self._state
+        prompt = self._transcript.prompt
+        state = self._model.state()
+        offers: dict[str, Callable[[], object]] = {f"/{each.name}": each.run for each in state.lobby_actions}
+        offers |= {f"/{each.name}": each.choose for each in (prompt.choices if prompt else ())}
         commands: dict[str, Callable[[], object]] = {
-            "/help": lambda: _write(_HELP),
-            "/players": lambda: _write(_describe_players(self._model.state())),
+            "/help": lambda: _write(f"{_HELP}\n{describe_prompt(prompt)}".rstrip()),
+            "/players": lambda: _write(_describe_players(state)),
             "/ticket": lambda: _write(state.ticket or "There is no ticket until the game is running."),
             "/kick": lambda: self._kick(argument.strip()),
         }
-        commands |= {f"/{each.name}": each.run for each in state.lobby_actions}
-        commands |= {f"/{each.name}": each.choose for each in (state.prompt.choices if state.prompt else ())}
-        if command := commands.get(word.lower()):
+        if command := (commands | offers).get(word.lower()):
             command()
         elif word.lower() in _SOMETIMES_AVAILABLE:
             _write(f"{word} is not available now.")
         else:
+            if similar := difflib.get_close_matches(word.lower()[:20], offers, n=1, cutoff=0.8):
+                _write(f"Did you mean {similar[0]}?")
+            elif word.startswith("/"):
+                _call_later(HOLD_S, self._reject_unless_read, word)  # the game's loop may be yet to start
             return False
         return True
+
+    def _reject_unless_read(self, word: str) -> None:
+        with self._lock:
+            if not self._has_reader:
+                _write(f"{word} is not a command. Type /help to list them.")
 
     def _kick(self, name: str) -> None:
         if name:
@@ -238,42 +271,13 @@ _HELP = """\
   /kick NAME  Remove a player. Only the owner can do this.
   /ticket     Show a long invitation, for networks on which the code does not work.
   Press Ctrl+C to quit."""
-_HINTS = {
-    "ready": "Type /ready when you are ready.",
-    "unready": "Type /unready if you need more time.",
-    "bot": "Type /bot to add a bot.",
-    "start": "Type /start to start now.",
-}
-_SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *_HINTS)]
+_SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *HINTS)]
 
 
-def _describe_code(state: OverlayState) -> str:
-    invitation = state.code or state.ticket
-    return invitation and f"Code: {invitation}"
-
-
-def _without_countdown(text: str) -> str:
-    return re.sub(r"within \d+ s", "", text)
-
-
-def _describe_prompt(prompt: Prompt[Any] | None) -> str:
-    if prompt is None:
-        return ""
-    choices = [f"  Type /{each.name}: {each}" for each in prompt.choices]
-    return "\n".join([prompt.text, *choices])
-
-
-def _describe_lobby(state: OverlayState) -> str:
-    if not state.lobby_text:
-        return ""
-    names = [_name_in_lobby(each) for each in state.players if each.is_connected]
-    return f"In the lobby: {', '.join(names)}. {state.lobby_text}"
-
-
-def _name_in_lobby(row: PlayerRow) -> str:
-    if "Watching" in row.notes:
-        return f"{row.name} (watching)"
-    return f"{row.name} (ready)" if row.is_ready else row.name
+def _call_later(delay_s: float, function: Callable[..., None], *arguments: object) -> None:
+    timer = threading.Timer(delay_s, function, arguments)
+    timer.daemon = True
+    timer.start()
 
 
 def _describe_players(state: OverlayState) -> str:
@@ -300,6 +304,7 @@ class _Keyboard:
 
     def __init__(self) -> None:
         self._receiver: Callable[[str | None], None] | None = None
+        self._thread: threading.Thread
         self._has_ended = False
 
     def ask(self, question: str) -> str:
@@ -320,12 +325,24 @@ class _Keyboard:
 
     def send_lines_to(self, receiver: Callable[[str | None], None]) -> None:
         """Pass each further line to `receiver`, and then None."""
+        if type(sys.stdin).__module__.startswith("idlelib"):  # it holds back all output while a thread reads
+            _write("IDLE cannot read what you type during the game. To use commands, run the game in a terminal.")
+            return
         is_started = self._receiver is not None
         self._receiver = receiver
         if self._has_ended:
             receiver(None)
         elif not is_started:
-            threading.Thread(target=self._run, name="failover keyboard", daemon=True).start()
+            self._thread = threading.Thread(target=self._run, name="failover keyboard", daemon=True)
+            self._thread.start()
+
+    def on_interrupt(self) -> None:
+        """Recover from Ctrl+C. On Windows, it also ends the thread's read, as if the input had ended."""
+        if self._receiver is not None:
+            self._thread.join(INTERRUPTED_READ_S)
+            if not self._thread.is_alive():
+                self._receiver = None
+                self._has_ended = False
 
     def _run(self) -> None:
         while not self._has_ended:

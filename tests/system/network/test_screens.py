@@ -84,7 +84,7 @@ def test_players_join_lose_the_host_split_kick_and_resume(lan, display, tmp_path
         cyn.shows("removed")
         cyn.acknowledge_kick()
 
-        ben.has_shown("Cyn left")
+        ben.has_shown("Cyn was removed")
         ben.quit()
         ada.quit()
         start("Ben").resume("Ben")

@@ -156,7 +156,7 @@ def test_the_tutorial_game_is_played_to_the_end_after_its_host_is_killed(tutoria
         for number in survivors:
             game.expect(number, rf"Bid one of \[{card}\b")
             game.type(number, str(card))
-    first, second = (game.expect(number, r"Winners: (\[.+\])")[1] for number in survivors)
+    first, second = (game.expect(number, r"Winners: (\w[\w, ]*)$")[1] for number in survivors)
     assert first == second
 
 

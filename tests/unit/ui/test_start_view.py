@@ -1,12 +1,15 @@
 """The start screen's fields, buttons and messages, with a launcher that opens nothing."""
 
+import re
+import time
 from concurrent.futures import Future
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
 
-from failover import BadTicket, Choice, Prompt, Unreachable, UsageError
+from failover import BadTicket, Choice, ListedGame, Prompt, StorageCorrupt, Unreachable, UsageError
 from failover.hosting import Hosting
 from failover.rooms import SavedRoom
 from failover.ui import StartModel, Theme
@@ -14,6 +17,7 @@ from failover.ui.start_view import StartView
 from tests.unit.ui.support.windows import FakeToolkit, center_of, check_fits, click, text_of
 
 SIZE = (640, 480)
+DAY_S = 86_400
 
 
 class Window:
@@ -21,9 +25,12 @@ class Window:
 
     has_server = False
 
-    def __init__(self, name="", saved=()):
+    def __init__(self, name="", saved=(), *, age_s=2 * DAY_S, is_listed=False):
         self.name = name
-        self.saved = [SavedRoom(Path(each), "Ada", ("Ben", "Ada", each), "", 0) for each in saved]
+        self.saved = [
+            SavedRoom(Path(each), "Ada", ("Ben", "Ada", each), "", time.time() - age_s) for each in saved
+        ]
+        self.is_listed = is_listed
         self.requests = []
         self.toolkit = FakeToolkit()
         self.model = StartModel(self)
@@ -38,6 +45,14 @@ class Window:
 
     def list_saved(self):
         return self.saved
+
+    def start_searching(self):
+        self.search = Future()
+        return self.search
+
+    def find(self, *owners):
+        self.search.set_result(tuple(ListedGame(f"{each}'s game", f"code of {each}", "") for each in owners))
+        self.draw()
 
     def start_opening(self, name, target):
         self.requests.append((name, target))
@@ -141,7 +156,7 @@ def test_an_attempt_can_be_canceled():
 def test_a_game_with_a_server_script_waits_for_its_server_with_the_prompt(answer):
     window = Window(saved=["Cyn"])
     window.has_server = True
-    game = Mock()
+    game = Mock(Hosting, _room=Mock(is_closed=False), has_ended=False)
     alone = Choice("alone", "Continue alone", "You lose moves.", 0, lambda _: setattr(game, "prompt", None))
     game.prompt = Prompt("Waiting for Ben.", (alone,), None, is_urgent=True)
     window.click("saved 0")
@@ -184,6 +199,62 @@ def test_an_ended_game_shows_its_text_and_stays_open_for_the_others_until_the_pl
 def test_any_saved_game_opens_with_one_click_even_without_a_name():
     window = Window(saved=["Cyn", "W" * 64, "Eve"])
     assert "Ada with Ben, Cyn" in text_of(window.view)
-    window.click("more")
+    window.click("more saved")
     window.click("saved 2")
     assert window.requests == [("", window.saved[2])]
+
+
+def test_a_returning_player_continues_with_enter():
+    window = Window("ada ", saved=["Cyn", "Dev"], age_s=DAY_S - 60)
+    assert re.search(r"ada +Continue with Ben, Cyn .* another game Ada with Ben, Dev$", labels(window))
+    assert [button.name for _, button in window.view.cards[0].targets if button.is_main] == ["recent"]
+    window.type("", "return")
+    assert window.requests == [("ada", window.saved[0])]
+    window.fail(StorageCorrupt("the saved game is damaged"))
+    assert "Ben, Cyn The saved game is damaged. Host a game" in labels(window)
+
+
+def labels(window):
+    """Return the screen's text without the dates."""
+    return re.sub(r"\w+ \d+, \d\d:\d\d ", "", text_of(window.view))
+
+
+@pytest.mark.parametrize("keys", [(), ("shift+tab", "return")], ids=["at once", "after the name"])
+def test_a_returning_player_can_still_type_a_code_without_selecting_its_field(keys):
+    window = Window("Ada", saved=["Cyn"], age_s=60)
+    window.type("", *keys)
+    window.type("K7QF-3MDA", "return")
+    assert window.requests == [("Ada", "K7QF-3MDA")]
+
+
+@pytest.mark.parametrize("obstacle", ["name", "age", "end"])
+def test_another_game_is_listed_but_does_not_lead(obstacle):
+    window = Window("Eve" if obstacle == "name" else "Ada", ["Cyn"], age_s=DAY_S + 60 if obstacle == "age" else 60)
+    window.saved = [replace(each, has_ended=obstacle == "end") for each in window.saved]
+    model = StartModel(window)
+    assert (model.recent, model.saved) == (None, window.saved)
+    assert model.describe(model.saved[0])[1].startswith("Ended ") == (obstacle == "end")
+
+
+def test_listed_games_appear_and_disappear_and_one_click_joins():
+    window = Window(is_listed=True)
+    assert "Searching this network" in text_of(window.view)
+    window.find("Ben", "Cyn", "Dev")
+    window.click("join code of Ben")
+    assert "Enter your name." in text_of(window.view)
+    window.type("Ada")
+    window.click("more listed")
+    assert "Dev's game" in text_of(window.view)
+    window.find("Ben", "Cyn")
+    assert "Dev" not in text_of(window.view)
+    window.click("join code of Cyn")
+    assert window.requests == [("Ada", "code of Cyn")]
+    window.fail(Unreachable("no response"))
+    window.find()
+    assert text_of(window.view).endswith("No response.")
+
+
+def test_nothing_is_searched_unless_the_author_asks_for_it():
+    window = Window("Ada")
+    assert not hasattr(window, "search")
+    assert "network" not in text_of(window.view)

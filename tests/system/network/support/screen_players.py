@@ -88,7 +88,7 @@ class WindowPlayer(ScreensWindow):
 
     def resume(self, name: str) -> None:
         self.shows(f"Your name {name} ")
-        self.click(f"{name} with .*")
+        self.click("Continue with .*")
         self.hides("Your name")
 
     def crash(self) -> None:
@@ -191,7 +191,7 @@ class TerminalPlayer(Window):
 
     def resume(self, name: str) -> None:
         self.answer(rf"Your name \[{name}\]", "")
-        self.answer(f"Type 1 to continue as {name} with", "1")
+        self.answer(f"Press Enter to continue as {name} with", "")
         self.shows("Code: ")
 
     def crash(self) -> None:

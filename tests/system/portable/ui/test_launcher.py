@@ -6,7 +6,7 @@ import pytest
 
 from failover import UsageError
 from failover.ui import Launcher, StartModel
-from tests.support.waiting import wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.unit.rooms.support.games import OpenDiary
 
 pytestmark = pytest.mark.usefixtures("rooms_folder", "relaxed_timing")
@@ -54,3 +54,17 @@ def test_the_name_is_remembered_across_games_and_survives_an_editor(rooms_folder
 def test_a_program_cannot_pass_the_name():
     with pytest.raises(UsageError, match="omit name="):
         Launcher(OpenDiary, name="Ada")
+
+
+def test_a_game_leads_the_start_screen_only_while_it_is_not_open():
+    launcher = Launcher(OpenDiary, bind="127.0.0.1")
+    launcher.save_name("Ada")
+    with launcher.open("Ada", None) as room:
+        room.add_bot().result(DEADLINE_S)
+        room.start().result(DEADLINE_S)
+        (saved,) = launcher.list_saved()
+        assert StartModel(launcher).recent is None
+        room.send(OpenDiary.write, "the check has not disturbed the storage").result(DEADLINE_S)
+    before = launcher.list_saved()
+    assert StartModel(launcher).recent.path == saved.path
+    assert launcher.list_saved() == before

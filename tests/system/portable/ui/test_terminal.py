@@ -1,11 +1,14 @@
 """The terminal's screens, with input as people really type and pipe it."""
 
+import io
 import os
 import subprocess
 import sys
+from unittest.mock import Mock
 
 import pytest
 
+from failover.ui import terminal
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 from tests.system.support.program import Program
@@ -62,3 +65,28 @@ def test_a_match_is_continued_after_a_crash():
         ada.type("", "1")
         ada.expect("count 1")
         assert ada.finish() == 0
+    output = run(b"\n\n", "utf-8")
+    assert "nothing to host one: Starting the game" in output  # a piped empty line never continues a game
+
+
+def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeypatch, capsys):
+    class StdInputFile(io.StringIO):
+        __module__ = "idlelib.run"
+
+    monkeypatch.setattr(sys, "stdin", StdInputFile("Ada\n"))
+    keyboard = terminal._Keyboard()
+    keyboard.send_lines_to(pytest.fail)
+    assert "run the game in a terminal" in capsys.readouterr().out
+    assert keyboard.ask("Your name: ") == "Ada"
+
+
+def test_ctrl_c_goes_back_although_windows_also_ends_the_read(monkeypatch):
+    reads = iter(["", "1\n"])
+    monkeypatch.setattr(sys, "stdin", Mock(readline=lambda: next(reads), isatty=lambda: False))
+    monkeypatch.setattr(terminal, "INTERRUPTED_READ_S", DEADLINE_S)
+    monkeypatch.setattr(terminal, "_keyboard", terminal._Keyboard())
+    terminal._keyboard.send_lines_to(lambda line: None)
+    monkeypatch.setattr(terminal._keyboard, "ask", Mock(return_value=""))
+    model = Mock(saved=[], is_listed=False, poll=Mock(side_effect=KeyboardInterrupt))
+    assert terminal._ask_for_game(model) is None
+    assert terminal._Keyboard.ask(terminal._keyboard, "Enter a code: ") == "1"

@@ -1,0 +1,167 @@
+"""Decides which lines a terminal prints, so that each situation is announced once. It does no I/O.
+
+A window redraws its state, but a terminal keeps every line. The transcript therefore remembers what it has
+returned, adds only the sentences that are new, and skips a state that does not last.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Sequence
+from typing import Any
+
+from failover import HostChanged, Prompt
+from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
+from failover.ui.overlay_model import OverlayState, PlayerRow, describe_new_code
+
+HOLD_S = 0.5
+"""How long a state must last. The states within a host migration or a reconnection are shorter."""
+REMINDER_S = 10.0
+"""How often a choice is mentioned again while the game runs, and so scrolls it away."""
+HINTS = {
+    "ready": "Type /ready when you are ready.",
+    "unready": "Type /unready if you need more time.",
+    "bot": "Type /bot to add a bot.",
+    "start": "Type /start to start now.",
+}
+
+
+class Transcript:
+    """The lines about one game.
+
+    Args:
+        has_host_events: Whether an event reports every host, as for a `Hosting`. That can be seconds later than
+            its `host_name`, because the event waits for the server.
+    """
+
+    def __init__(self, *, has_host_events: bool = True) -> None:
+        self.prompt: Prompt[Any] | None = None
+        """The prompt that was printed. A command acts on this, and so never on a choice that was not shown."""
+        self._has_host_events = has_host_events
+        self._printed: dict[str, str] = {}
+        self._latest: dict[str, tuple[str, float]] = {}
+        """The latest text of each part that is held back, and the time from which it may be printed."""
+        self._is_paused = False
+        self._has_printed_pause = False
+        self._remind_at = math.inf
+
+    def next_update(self, now: float) -> float | None:
+        """Return the time at which a state that is being held back may be printed, if there is one."""
+        return min((due for _, due in self._latest.values() if due > now), default=None)
+
+    def update(
+        self, state: OverlayState, notices: Sequence[str], events: Sequence[object], now: float
+    ) -> list[str]:
+        """Return the lines that follow from a poll."""
+        is_over = state.is_closed or state.has_ended
+        lines = []
+        invitation = "" if is_over else state.code or state.ticket
+        if self._is_new("code", invitation) and describe_new_code(invitation) not in notices:
+            lines.append(f"Code: {invitation}")
+        lines += self.follow_pause(events)
+        if not is_over:
+            lines += self._name_host(state.host_name, notices, events, now)
+        lines += notices
+        if not state.is_match_over:
+            lines += [str(each) for each in events if each == PhaseChanged("playing")]
+        lines += self.show_prompt(state.prompt, now) if is_over else self.follow_prompt(state.prompt, now)
+        if state.prompt is None or not state.prompt.is_urgent:
+            lines += self._describe_lobby(state, now)
+        return lines
+
+    def follow_pause(self, events: Sequence[object]) -> list[str]:
+        """Return a line if these events end a pause that was printed."""
+        for event in events:
+            if isinstance(event, Paused | Resumed):
+                self._is_paused = isinstance(event, Paused)
+        if self._is_paused or not self._has_printed_pause:
+            return []
+        self._has_printed_pause = False
+        self.prompt = None
+        return [str(Resumed())]
+
+    def follow_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
+        """Call `show_prompt` once a prompt, or its absence, has lasted."""
+        has_lasted = self._has_lasted("prompt", _without_countdown(describe_prompt(prompt)), now)
+        return self.show_prompt(prompt, now) if has_lasted else []
+
+    def show_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
+        """Return what a prompt adds to the previous one."""
+        before = self.prompt
+        self.prompt = prompt
+        if prompt is None:
+            return []
+        self._has_printed_pause |= self._is_paused
+        known = _sentences(_without_countdown(before.text)) if before else []
+        text = " ".join(each for each in _sentences(prompt.text) if _without_countdown(each) not in known)
+        lines = [text] if text else []
+        if before is None or _describe_choices(before) != _describe_choices(prompt):
+            lines += _describe_choices(prompt)
+        if lines:
+            self._remind_at = now + REMINDER_S
+        elif now >= self._remind_at and prompt.find("keep"):
+            self._remind_at = now + REMINDER_S
+            lines.append(f"Please answer {' or '.join(f'/{each.name}' for each in prompt.choices)}; see /help.")
+        return lines
+
+    def _name_host(self, name: str, notices: Sequence[str], events: Sequence[object], now: float) -> list[str]:
+        """A terminal has no badge, and no notice names the host of a game that was resumed or rejoined."""
+        named = self._printed.get("host", "")
+        reported = [each.name for each in events if isinstance(each, HostChanged | HostMigrated)]
+        has_lasted = not self._has_host_events and self._has_lasted("host", name, now)
+        if reported:
+            name = reported[-1]
+        elif named and not has_lasted:
+            return []
+        if name in ("", named):
+            return []
+        self._printed["host"] = name
+        sentences = [] if f"{name} is now the host" in " ".join(notices) else [f"{name} is the host."]
+        if not named:
+            sentences.append("Type /help for the commands.")
+        return [" ".join(sentences)] if sentences else []
+
+    def _describe_lobby(self, state: OverlayState, now: float) -> list[str]:
+        names = [_name_in_lobby(each) for each in state.players if each.is_connected]
+        lobby = state.lobby_text and f"In the lobby: {', '.join(names)}. {state.lobby_text}"
+        actions = " ".join(HINTS[each.name] for each in state.lobby_actions)
+        if not self._has_lasted("result", str(state.is_match_over), now) and state.is_match_over:
+            return []  # the game prints the result first
+        return [text for part, text in (("lobby", lobby), ("actions", actions)) if self._is_new(part, text)]
+
+    def _has_lasted(self, part: str, text: str, now: float) -> bool:
+        """The first text of each part counts at once."""
+        latest, due = self._latest.get(part, (text, now))
+        if text != latest:
+            due = now + HOLD_S
+        self._latest[part] = text, due
+        return now >= due
+
+    def _is_new(self, part: str, text: str) -> bool:
+        is_new = text not in ("", self._printed.get(part))
+        self._printed[part] = text
+        return is_new
+
+
+def describe_prompt(prompt: Prompt[Any] | None) -> str:
+    """Return a whole prompt, with a line for each choice."""
+    return "\n".join([prompt.text, *_describe_choices(prompt)]) if prompt else ""
+
+
+def _describe_choices(prompt: Prompt[Any]) -> list[str]:
+    return [f"  Type /{each.name}: {each}" for each in prompt.choices]
+
+
+def _sentences(text: str) -> list[str]:
+    return re.split(r"(?<=\.) ", text)
+
+
+def _without_countdown(text: str) -> str:
+    return re.sub(r"within \d+ s", "", text)
+
+
+def _name_in_lobby(row: PlayerRow) -> str:
+    if "Watching" in row.notes:
+        return f"{row.name} (watching)"
+    return f"{row.name} (ready)" if row.is_ready else row.name

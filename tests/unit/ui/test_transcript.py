@@ -1,0 +1,73 @@
+"""Which lines a terminal prints for a sequence of states."""
+
+from dataclasses import replace
+
+from failover import Prompt
+from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
+from failover.ui import OverlayState
+from failover.ui.transcript import HOLD_S, Transcript
+
+RUNNING = OverlayState("K7QF-3MDA", "", "Ada", None, (), False, "", (), is_match_over=False, is_closed=False)
+PAUSE = Paused(("Ada",))
+
+
+class Terminal:
+    def __init__(self, **options):
+        self.transcript = Transcript(**options)
+        self.now = 0.0
+        self.poll()
+
+    def poll(self, *events, after_s=0.0, notices=(), text="", **changes):
+        self.now += after_s
+        prompt = Prompt(text, (), None, is_urgent=True) if text else None
+        return self.transcript.update(replace(RUNNING, prompt=prompt, **changes), notices, events, self.now)
+
+
+def test_a_pause_that_does_not_last_prints_nothing():
+    terminal = Terminal()
+    assert terminal.poll(PAUSE, text=str(PAUSE)) == []
+    assert terminal.transcript.next_update(terminal.now) == HOLD_S
+    assert terminal.poll(Resumed(), after_s=HOLD_S / 2) == []
+    assert terminal.poll(after_s=HOLD_S) == []
+    assert terminal.transcript.next_update(terminal.now) is None
+
+
+def test_a_pause_that_follows_a_resume_at_once_is_printed_again():
+    terminal = Terminal()
+    for _ in range(2):
+        terminal.poll(PAUSE, text=str(PAUSE))
+        assert terminal.poll(text=str(PAUSE), after_s=HOLD_S) == [str(PAUSE)]
+        assert terminal.poll(Resumed(), PAUSE, text=str(PAUSE)) == []
+        assert terminal.poll(Resumed()) == ["The game has resumed."]
+
+
+def test_a_countdown_is_printed_once():
+    terminal = Terminal()
+    lines = [terminal.poll(text=f"Play continues within {5 - each} s.", after_s=1) for each in range(4)]
+    assert lines == [[], ["Play continues within 4 s."], [], []]
+
+
+def test_the_reason_for_closing_is_not_held_back():
+    assert Terminal().poll(text="You were removed.", is_closed=True) == ["You were removed."]
+
+
+def test_a_host_is_not_named_ahead_of_the_notice_about_the_migration():
+    notice = "Ada crashed. Ben is now the host."
+    for has_host_events, delay_s in ((True, 10), (False, HOLD_S / 2)):
+        terminal = Terminal(has_host_events=has_host_events)
+        assert terminal.poll(host_name="Ben") == terminal.poll(host_name="Ben", after_s=delay_s) == []
+        assert terminal.poll(HostMigrated("Ben"), host_name="Ben", notices=[notice]) == [notice]
+        assert terminal.poll(host_name="Ben", after_s=10) == []
+
+
+def test_a_room_names_a_host_that_no_event_reports():
+    terminal = Terminal(has_host_events=False)
+    terminal.poll(host_name="Ben")
+    assert terminal.poll(host_name="Ben", after_s=HOLD_S) == ["Ben is the host."]
+
+
+def test_the_lobby_after_a_match_leaves_the_game_time_to_print_the_result():
+    terminal = Terminal()
+    over = {"is_match_over": True, "lobby_text": "Waiting."}
+    assert terminal.poll(PhaseChanged("playing"), PhaseChanged("over"), **over) == []
+    assert terminal.poll(after_s=HOLD_S, **over)[0].startswith("In the lobby")
