@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 import threading
+import time
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
-from failover import FailoverError, ListedGame, UsageError
+from failover import ListedGame, UsageError
 from failover.hosting import Hosting, list_games, saved_games, share_hosting
 from failover.rooms import Room, SavedRoom, create_room, join_room, list_rooms, resume_room, saved_rooms
 from failover.rooms.saved import rooms_folder
+
+SEARCH_RETRY_S = 1.0
 
 View = TypeVar("View")
 Lobby = TypeVar("Lobby")
@@ -55,14 +58,15 @@ class Launcher:
         return bool(self._options.get("listed"))
 
     def start_searching(self) -> Future[tuple[ListedGame, ...]]:
-        """Search the local network in a thread, which takes a second. Without a network, it finds nothing."""
+        """Search the local network in a thread, which takes a second."""
         found: Future[tuple[ListedGame, ...]] = Future()
 
         def run() -> None:
-            games: tuple[ListedGame, ...] = ()
-            with suppress(FailoverError, OSError):
-                games = list_games(self._game) if isinstance(self._game, str) else list_rooms(self._game)
-            found.set_result(games)
+            try:
+                found.set_result(list_games(self._game) if isinstance(self._game, str) else list_rooms(self._game))
+            except Exception as error:
+                time.sleep(SEARCH_RETRY_S)  # the model starts another search at once
+                found.set_exception(error)
 
         threading.Thread(target=run, name="failover search", daemon=True).start()
         return found

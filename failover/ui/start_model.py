@@ -34,6 +34,8 @@ class StartModel:
         """The games that the player can continue, newest first."""
         self.listed: tuple[ListedGame, ...] | None = None
         """With `listed=True`, the games on the local network. It is None until `poll` has searched once."""
+        self.search_error: str = ""
+        """A sentence on why the latest search has failed, as when macOS denies access to the network, or ""."""
         self.progress: str = ""
         """What the screen is waiting for, such as "Connecting", or "" if no game is being opened."""
         self.prompt: Prompt[Reply[None]] | None = None
@@ -101,7 +103,9 @@ class StartModel:
         """Return the game once it is open and has any server. A failure sets `error`, but a bug is raised."""
         opening = self._opening
         if opening is None and self._search is not None and self._search.done():
-            self.listed = self._search.result()
+            problem = self._search.exception()
+            self.listed = () if problem else self._search.result()
+            self.search_error = f"Cannot search this network: {str(problem).rstrip('.')}." if problem else ""
             self._search = self._launcher.start_searching()
         if opening is None or not opening.done():
             return None

@@ -178,9 +178,9 @@ class StartView(Screen):
         paste = Button("paste", "Paste", partial(self._paste, "code"))
         card.add_button(Rect(card.right - 68, card.y, 68, BUTTON_HEIGHT), paste)
         self._end_row(card, "code")
-        if model.is_listed:
-            self._append_listed(card)
         self._append_saved(card)
+        if model.is_listed:  # this comes last, because it changes by itself
+            self._append_listed(card)
         card.y -= GAP
         return card.finish()
 
@@ -240,7 +240,7 @@ class StartView(Screen):
             for each in model.listed or ()
         ]
         caption = "Or join a game on this network" if rows else f"Searching this network for games{self._dots}"
-        self._append_list(card, "listed", caption, rows)
+        self._append_list(card, "listed", model.search_error or caption, rows)
 
     def _append_saved(self, card: CardBuilder) -> None:
         model = self._model

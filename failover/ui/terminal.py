@@ -86,7 +86,8 @@ def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Calla
         if text:
             _write(f"  Type {number} to {text}.")
     if model.is_listed:
-        _write(f"  {'' if model.listed else 'No game was found. '}Type /search to search again.")
+        failure = "" if model.listed else f"{model.search_error or 'No game was found.'} "
+        _write(f"  {failure}Type /search to search again.")
     return {str(number): open_game for number, (_, open_game) in enumerate(games, 1)}
 
 

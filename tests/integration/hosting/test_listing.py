@@ -43,6 +43,19 @@ async def test_only_a_new_game_becomes_listed(arena):
     assert await arena.party.titles(GAME) == []
 
 
+async def test_an_ended_game_is_neither_listed_nor_offered_first(arena):
+    ada, ben = await arena.gather(2, listed=True)
+    await ada.save("world")
+    await trio.sleep(1)
+    await ben.laptop.close()
+    await ada.hosting._role.period.log.end("Ada wins.")
+    await trio.sleep(3)
+    assert await arena.party.titles(GAME) == []
+    await ada.laptop.close()
+    states = {each.name: (each.has_ended, each.was_interrupted()) for each in saved_games(GAME_ID)}
+    assert states == {"Ada": (True, False), "Ben": (False, True)}
+
+
 async def test_refusals_and_a_kick_speak_of_a_game(arena):
     ada, ben, cyn = await arena.gather(3, max_players=3)
     await ada.save("world")

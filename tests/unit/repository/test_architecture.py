@@ -131,6 +131,7 @@ KNOW_THE_WORLD = {
         "hosting/script/descendants",
         "hosting/script/listeners",
         "hosting/script/reports",
+        "ui/launcher",
         "ui/pygame",
         "ui/pyglet",
         "ui/terminal",

@@ -252,6 +252,9 @@ def test_listed_games_appear_and_disappear_and_one_click_joins():
     window.fail(Unreachable("no response"))
     window.find()
     assert text_of(window.view).endswith("No response.")
+    window.search.set_exception(Unreachable("macOS blocks access"))
+    window.draw()
+    assert "Cannot search this network: macOS blocks access." in text_of(window.view)
 
 
 def test_nothing_is_searched_unless_the_author_asks_for_it():
