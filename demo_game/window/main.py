@@ -22,10 +22,10 @@ from demo_game.window.drawing.screenshots import ScreenshotRequests, save
 from demo_game.window.drawing.sounds import Sounds
 from demo_game.window.drawing.window_scale import dpi_scaling, fitting
 from demo_game.window.game import Game, Opener, Services
-from demo_game.window.input_method import TypingWindow
 from demo_game.window.macos_quit import close_on_quit
 from demo_game.window.probe import Probe
 from demo_game.window.screens.menu import Menu
+from failover.ui.pyglet_keyboard import MOTIONS, TextInput, key_name, release_shifted_tab
 
 FRAME_S = 1 / 60
 REPLY_WAIT_S = 0.008
@@ -36,39 +36,6 @@ On Windows, this timer is the only thing that updates the game while the window 
 """
 SIZE_MIN = 960, 540
 SIZE = 1280, 720
-
-_SHIFTED_TAB = keys.user_key(23)
-"""The key symbol that pyglet reports for Shift+Tab on X11.
-
-X11 sends the keysym ISO_Left_Tab, which pyglet does not know, so pyglet falls back to the keycode, 23.
-"""
-_KEYS = {
-    keys.RETURN: "enter",
-    keys.NUM_ENTER: "enter",
-    keys.ESCAPE: "escape",
-    keys.BACKSPACE: "backspace",
-    keys.DELETE: "delete",
-    keys.TAB: "tab",
-    _SHIFTED_TAB: "tab",
-    keys.SPACE: "space",
-    keys.LEFT: "left",
-    keys.RIGHT: "right",
-    keys.UP: "up",
-    keys.DOWN: "down",
-    keys.HOME: "home",
-    keys.END: "end",
-    keys.F1: "f1",
-    keys.F2: "f2",
-}
-
-_MOTIONS = {
-    keys.MOTION_BACKSPACE: "backspace",
-    keys.MOTION_DELETE: "delete",
-    keys.MOTION_LEFT: "left",
-    keys.MOTION_RIGHT: "right",
-    keys.MOTION_BEGINNING_OF_LINE: "home",
-    keys.MOTION_END_OF_LINE: "end",
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,7 +60,7 @@ class WindowOptions:
     title: str = "Hexhold"
 
 
-class GameWindow(TypingWindow):
+class GameWindow(pyglet.window.Window):  # type: ignore[misc]
     """The main game window, which redraws only when its content changes."""
 
     def __init__(self, options: WindowOptions) -> None:
@@ -115,6 +82,7 @@ class GameWindow(TypingWindow):
         self._dirty, self._drawn_at = True, -1e9
         self._due: float | None = None
         self.game = Game(options.saved, options.opener, self._services(), dev=options.dev)
+        self._text_input = TextInput(self, lambda: self.game.is_typing)
         self.game.show(Menu(self.game))
         options.first(self.game)
         self.set_visible(True)
@@ -172,34 +140,32 @@ class GameWindow(TypingWindow):
             # Toggle full screen here rather than in the key handler. On X11, toggling creates a new window. In the
             # key handler, the key is still held down, and the new window would miss its release. The window would
             # then mistake the next press of that key for an auto-repeat.
-            self._change_fullscreen()
+            self.toggle_fullscreen()
             getattr(self, "pressed_keys", set()).clear()
         elif self.poll() or (self._shots is not None and self._shots.wanted()):
             self._show()
 
-    def _change_fullscreen(self) -> None:
+    def toggle_fullscreen(self) -> None:
+        """Enter or leave full-screen mode."""
+        self._text_input.close()
         # On macOS, pass the window size explicitly when leaving full screen. Otherwise pyglet interprets the
         # previous size, which is in pixels, as points.
         if self.fullscreen and sys.platform == "darwin":
             self.set_fullscreen(False, width=self._size[0], height=self._size[1])
         else:
             self.set_fullscreen(not self.fullscreen)
+        self._text_input = TextInput(self, lambda: self.game.is_typing)
 
     def poll(self) -> bool:
         """Process background events, and return True if the window needs a redraw."""
         changed = self.game.step()
         self._update_title()
-        self.set_text_input(self.game.is_typing)
+        self._text_input.update()
         if self.game.screen.needs_attention != self._attention_requested:
             self._attention_requested = self.game.screen.needs_attention
             if not self._is_in_front:
                 request_attention(self, wanted=self._attention_requested)
         return changed
-
-    def _event_text_symbol(self, event: object) -> tuple[str | None, int | None]:
-        # pyglet enables the input method when the window gains focus, and a key can arrive before the next poll.
-        self.set_text_input(self.game.is_typing)
-        return super()._event_text_symbol(event)
 
     _attention_requested = False
     _is_in_front = True
@@ -218,7 +184,7 @@ class GameWindow(TypingWindow):
 
     def on_activate(self) -> None:
         """Stop highlighting the window in the taskbar once it comes to the foreground."""
-        super().on_activate()
+        self._text_input.on_activate()
         self._is_in_front = True
         request_attention(self, wanted=False)
 
@@ -347,35 +313,24 @@ class GameWindow(TypingWindow):
                 home() / "screenshots" / time.strftime(f"%Y%m%d-%H%M%S-{self._screenshot_count}.png")
             )
         else:
-            name = _KEYS.get(symbol) or keys.symbol_string(symbol).lower()
+            name = key_name(symbol).replace("return", "enter")
             command = keys.MOD_COMMAND if sys.platform == "darwin" else keys.MOD_CTRL
             self.game.key(name, shift=bool(modifiers & keys.MOD_SHIFT), control=bool(modifiers & command))
         self._after_input()
 
     def on_key_release(self, symbol: int | None, modifiers: int) -> None:
         self.game.released()
-        # pyglet may report a press of Shift+Tab, but then a release of plain Tab. pyglet would then consider
-        # Shift+Tab still held down, and treat the next Shift+Tab as an auto-repeat. Mark Shift+Tab as released
-        # too.
-        if symbol == keys.TAB:
-            getattr(self, "pressed_keys", set()).discard(_SHIFTED_TAB)
+        release_shifted_tab(self, symbol)
 
     def on_text(self, text: str) -> None:
         """Handle text from the keyboard or an input method."""
-        # Windows delivers characters above U+FFFF as two separate UTF-16 surrogates.
-        if len(text) == 1 and "\ud800" <= text <= "\udbff":
-            self._high_surrogate = text
-            return
-        whole = (self._high_surrogate + text).encode("utf-16-le", "surrogatepass").decode("utf-16-le", "ignore")
-        self._high_surrogate = ""
-        self.game.type(whole)
-        self._after_input()
-
-    _high_surrogate = ""
+        if whole := self._text_input.join_surrogates(text):
+            self.game.type(whole)
+            self._after_input()
 
     def on_text_motion(self, motion: int) -> None:
         """Handle a press or repeat of an editing key."""
-        name = _MOTIONS.get(motion)
+        name = MOTIONS.get(motion)
         if name is not None:
             self.game.edit(name)
             self._after_input()
@@ -412,7 +367,7 @@ def run(options: WindowOptions) -> None:
     close_on_quit(window.close_soon)
     pyglet.clock.schedule_interval(window.on_poll_timer, POLL_S)
     if settings.fullscreen:
-        window.set_fullscreen(True)
+        window.toggle_fullscreen()
     with handling_shutdown_signals(window.close_soon):
         try:
             # The argument is the redraw interval. None makes pyglet redraw only on demand rather than at 60 Hz. Do

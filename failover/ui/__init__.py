@@ -16,7 +16,8 @@ those listed above it:
     start_view.py       lays out a start screen in a window, and edits its fields
     overlay_view.py     lays out an overlay in a window, and decides which input it takes
     pygame.py           draws the cards and translates the input for pygame
-    pyglet.py           does the same for pyglet and arcade
+    pyglet_keyboard.py  names pyglet's keys, and repairs its text input
+    pyglet.py           draws the cards and translates the input for pyglet and arcade
 """
 
 from failover.ui.launcher import Launcher

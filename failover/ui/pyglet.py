@@ -20,6 +20,7 @@ from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView
+from failover.ui.pyglet_keyboard import MOTIONS, TextInput, key_name, release_shifted_tab
 from failover.ui.screen import Screen
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
@@ -31,15 +32,6 @@ FRAME_S = 1 / 60
 POINTS_PER_PIXEL = 72 / 96
 TEXT_LAYER = 9
 _DEFAULT_THEME = Theme()
-_MOTIONS = {
-    keys.MOTION_BACKSPACE: "backspace",
-    keys.MOTION_DELETE: "delete",
-    keys.MOTION_LEFT: "left",
-    keys.MOTION_RIGHT: "right",
-    keys.MOTION_BEGINNING_OF_LINE: "home",
-    keys.MOTION_END_OF_LINE: "end",
-}
-"""pyglet repeats these keys only as motions."""
 
 Window = pyglet.window.BaseWindow
 
@@ -84,7 +76,8 @@ def start_screen(
     toolkit = _Toolkit(shown, theme)
     model = StartModel(launcher)
     view = StartView(model, toolkit, theme, title)
-    start_input = _StartInput(view, toolkit)
+    text_input = TextInput(shown, is_typing=lambda: True)
+    start_input = _StartInput(view, toolkit, text_input)
     hook = _Hook(shown, start_input.takes, lambda: toolkit.draw(view.cards, clears=True))
     toolkit.free_pointer(True)
     try:
@@ -92,6 +85,7 @@ def start_screen(
             shown.switch_to()
             view.update(shown.get_framebuffer_size(), time.monotonic())
             shown.flip()
+            text_input.receive()
             shown.dispatch_events()
             if start_input.is_closed:
                 raise SystemExit
@@ -100,6 +94,7 @@ def start_screen(
     finally:
         model.cancel()
         toolkit.close()
+        text_input.close()
         hook.remove()
         if window is None:
             _close_without_ending_the_app(shown)
@@ -117,8 +112,9 @@ def _close_without_ending_the_app(window: Window) -> None:
 class _StartInput:
     """Passes a window's events to a start screen instead of to the game, which may not be set up yet."""
 
-    def __init__(self, view: StartView, toolkit: _Toolkit) -> None:
+    def __init__(self, view: StartView, toolkit: _Toolkit, text_input: TextInput) -> None:
         self._view = view
+        self._text_input = text_input
         self._toolkit = toolkit
         self.is_closed = False
         self.size: tuple[Any, ...] | None = None
@@ -131,16 +127,16 @@ class _StartInput:
             case "on_resize", _:
                 self.size = arguments
             case "on_text", (text,):
-                self._view.on_text(text)
-            case "on_text_motion", (motion,) if motion in _MOTIONS:
-                self._view.on_key(_MOTIONS[motion])
+                self._view.on_text(self._text_input.join_surrogates(text))
+            case "on_text_motion", (motion,) if motion in MOTIONS:
+                self._view.on_key(MOTIONS[motion])
             case "on_key_press", (symbol, modifiers):
-                name = _key_name(symbol)
+                name = key_name(symbol)
                 if modifiers & keys.MOD_ACCEL and not modifiers & keys.MOD_ALT:  # AltGr types a character
                     name = {"v": "paste", "a": "select all"}.get(name, name)
                 elif modifiers & keys.MOD_SHIFT:
                     name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
-                if name not in _MOTIONS.values():
+                if name not in MOTIONS.values():
                     self._view.on_key(name)
             case _:
                 self._toolkit.handle_mouse(self._view, event, arguments)
@@ -179,7 +175,7 @@ class Overlay:
         self._window = window
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._toolkit = _Toolkit(window, theme)
-        self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
+        self._view = OverlayView(self._model, self._toolkit, theme, corner, key_name(key))
         self._hook = _Hook(window, self._takes, self._draw)
 
     def notify(self, text: str) -> None:
@@ -200,9 +196,9 @@ class Overlay:
         view = self._view
         match event, arguments:
             case "on_key_press", (symbol, modifiers):
-                return view.on_key(_key_name(symbol), is_shifted=bool(modifiers & keys.MOD_SHIFT))
+                return view.on_key(key_name(symbol), is_shifted=bool(modifiers & keys.MOD_SHIFT))
             case "on_key_release", (symbol, _):
-                return view.on_key_release(_key_name(symbol))
+                return view.on_key_release(key_name(symbol))
             case "on_text", _:
                 return view.is_holding_key
             case "on_deactivate", _:
@@ -226,6 +222,8 @@ class _Hook:
         flip = window.flip
 
         def dispatch_unless_taken(event: str, *arguments: Any) -> Any:
+            if event == "on_key_release":
+                release_shifted_tab(window, arguments[0])
             return pyglet.event.EVENT_HANDLED if takes(event, arguments) else dispatch_event(event, *arguments)
 
         def draw_and_flip() -> None:
@@ -243,14 +241,6 @@ class _Hook:
                 del self._attributes[name]
                 if value is not None:
                     self._attributes[name] = value
-
-
-def _key_name(symbol: int) -> str:
-    if symbol in (keys.ENTER, keys.NUM_ENTER):
-        return "return"
-    if sys.platform == "linux" and symbol == keys.user_key(23):  # pyglet knows Shift+Tab only by its X11 keycode
-        return "tab"
-    return keys.symbol_string(symbol).lstrip("_").lower()
 
 
 class _Toolkit:

@@ -84,6 +84,10 @@ SHARED_WITH_THE_GAME = {
         ("demo_game/window/drawing/text_order.py", f"failover.encoding.text_order.{name}")
         for name in ("MIRRORED", "has_right_to_left", "reorder")
     ),
+    *(
+        ("demo_game/window/main.py", f"failover.ui.pyglet_keyboard.{name}")
+        for name in ("MOTIONS", "TextInput", "key_name", "release_shifted_tab")
+    ),
     ("demo_game/window/party/window.py", "failover.node.hosting.keep_awake.keeping_awake"),
 }
 """The game's only private imports, each of which avoids a second copy of the library's code."""
@@ -248,7 +252,7 @@ def breaks(path: str, source: str) -> list[str]:
     if ast.get_docstring(tree) is None:
         found.append("missing module docstring")
     is_window = parts[0] == "demo_game" and parts[1].startswith("window")
-    is_window |= path == "failover/ui/pyglet.py"
+    is_window |= path in ("failover/ui/pyglet.py", "failover/ui/pyglet_keyboard.py")
     found += [f"{name} outside the window" for name in imported(tree) if within(name, "pyglet") and not is_window]
     if parts[:2] == ("failover", "raft"):
         found += core_breaks(tree)

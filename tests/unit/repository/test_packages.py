@@ -35,7 +35,7 @@ ORDERS = {
     "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command"
     " containment output process server dialer phases readiness advice ending supervisor __init__",
     "failover.ui": "launcher start_model overlay_model transcript terminal theme layout screen start_view"
-    " overlay_view pygame pyglet __init__",
+    " overlay_view pygame pyglet_keyboard pyglet __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",
