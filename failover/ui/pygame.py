@@ -26,6 +26,12 @@ from failover.ui.theme import FONT_FAMILIES, Color, Theme
 __all__ = ["Overlay", "start_screen"]
 
 FRAME_MS = 16
+KEPT_PER_TYPE_MAX = 64
+_LATEST_ONLY = (pygame.VIDEORESIZE, pygame.WINDOWRESIZED, pygame.WINDOWSIZECHANGED, pygame.WINDOWMOVED)
+_ADDITIONS = {
+    pygame.JOYDEVICEREMOVED: pygame.JOYDEVICEADDED,
+    pygame.CONTROLLERDEVICEREMOVED: pygame.CONTROLLERDEVICEADDED,
+}
 _DEFAULT_THEME = Theme()
 
 
@@ -61,6 +67,7 @@ def start_screen(
     toolkit = _Toolkit(theme)
     model = StartModel(launcher)
     view = StartView(model, toolkit, theme, title)
+    start_input = _StartInput(view)
     repeat = pygame.key.get_repeat()
     pygame.key.set_repeat(400, 35)
     pygame.key.start_text_input()
@@ -72,30 +79,82 @@ def start_screen(
             window.fill(theme.background)
             toolkit.draw(window, view.cards)
             pygame.display.flip()
-            for event in [pygame.event.wait(FRAME_MS), *pygame.event.get(pump=False)]:
-                _handle_start_event(view, event)
+            for event in _read_events(FRAME_MS):
+                start_input.handle(event)
         return opened
     finally:
         model.cancel()
         toolkit.free_pointer(False)
         pygame.key.set_repeat(*repeat)
+        start_input.post_kept_events()
 
 
-def _handle_start_event(view: StartView, event: pygame.event.Event) -> None:
-    if event.type == pygame.QUIT:
-        raise SystemExit
-    if event.type == pygame.TEXTINPUT:
-        view.on_text(event.text)
-    elif event.type == pygame.KEYDOWN:
+class _StartInput:
+    """Passes the player's input to a start screen, and keeps the events that report a state for the game."""
+
+    def __init__(self, view: StartView) -> None:
+        self._view = view
+        self._is_shortcut_down = False
+        self._kept: dict[tuple[int, object], pygame.event.Event] = {}
+        """The latest event for each type and subject, oldest first. A timer thus leaves only one."""
+
+    def handle(self, event: pygame.event.Event) -> None:
+        if event.type == pygame.QUIT:
+            raise SystemExit
+        if event.type == pygame.KEYDOWN:
+            self._on_key(event)
+        elif event.type == pygame.KEYUP:
+            self._is_shortcut_down = False
+        elif event.type == pygame.TEXTINPUT and not self._is_shortcut_down:  # on X11, Ctrl+V can also type "м"
+            self._view.on_text(event.text)
+        elif event.type in _ADDITIONS.values():
+            self._keep(event, _controller_ids().get(event.device_index))
+        elif event.type in _ADDITIONS:
+            if self._kept.pop((_ADDITIONS[event.type], event.instance_id), None) is None:  # the game knows it
+                self._keep(event, event.instance_id)
+        elif pygame.KEYDOWN <= event.type <= pygame.MULTIGESTURE:  # SDL numbers all input in this range
+            _handle_mouse(self._view, event)
+        else:
+            self._keep(event, None if event.type in _LATEST_ONLY else repr(event))
+
+    def post_kept_events(self) -> None:
+        indexes: dict[object, int] = {each: index for index, each in _controller_ids().items()}
+        for (kind, subject), event in self._kept.items():
+            if kind not in _ADDITIONS.values():
+                pygame.event.post(event)
+            elif subject in indexes:  # the removal of another controller may have changed the index
+                pygame.event.post(pygame.event.Event(kind, event.dict | {"device_index": indexes[subject]}))
+
+    def _keep(self, event: pygame.event.Event, subject: object) -> None:
+        self._kept.pop((event.type, subject), None)
+        if sum(kind == event.type for kind, _ in self._kept) < KEPT_PER_TYPE_MAX:
+            self._kept[event.type, subject] = event
+
+    def _on_key(self, event: pygame.event.Event) -> None:
         name = _key_name(event.key)
-        if event.mod & (pygame.KMOD_CTRL | pygame.KMOD_GUI) and not event.mod & pygame.KMOD_ALT:  # AltGr types
+        is_altgr = event.mod & pygame.KMOD_ALT  # Windows reports AltGr as Ctrl+Alt
+        self._is_shortcut_down = bool(event.mod & (pygame.KMOD_CTRL | pygame.KMOD_GUI) and not is_altgr)
+        if self._is_shortcut_down:
             name = {pygame.KSCAN_V: "paste", pygame.KSCAN_A: "select all"}.get(event.scancode, name)
             name = {pygame.K_v: "paste", pygame.K_a: "select all"}.get(event.key, name)
         elif event.mod & pygame.KMOD_SHIFT:
             name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
-        view.on_key(name)
-    else:
-        _handle_mouse(view, event)
+        self._view.on_key(name)
+
+
+def _controller_ids() -> dict[int, int]:
+    """Map the index of each controller that can be opened to its instance ID."""
+    ids = {}
+    for index in range(pygame.joystick.get_count() if pygame.joystick.get_init() else 0):
+        with suppress(pygame.error):
+            ids[index] = pygame.joystick.Joystick(index).get_instance_id()
+    return ids
+
+
+def _read_events(timeout_ms: int) -> list[pygame.event.Event]:
+    """Unlike a plain `get`, `wait` releases the GIL while the player drags the window on Windows."""
+    events = [pygame.event.wait(timeout_ms), *pygame.event.get(pump=False)]
+    return [event for event in events if event.type != pygame.NOEVENT]
 
 
 class Overlay:

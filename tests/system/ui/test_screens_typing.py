@@ -39,7 +39,7 @@ def test_the_pyglet_screen_accepts_dead_keys_and_composed_words(display, set_lay
         ada.shows("Your name Zoë王小明 Host")
 
 
-@pytest.mark.parametrize("front_end", ["pyglet"])
+@pytest.mark.parametrize("front_end", ["pygame", "pyglet"])
 def test_shortcuts_work_in_a_cyrillic_layout(display, set_layout, tmp_path, front_end):
     set_layout("ru")
     with Program(sys.executable, "-c", CLIPBOARD_OWNER, env=display.environment()) as owner:

@@ -1,0 +1,91 @@
+"""The pygame front end with SDL's dummy driver, and without an open game."""
+
+from types import SimpleNamespace
+
+import pygame
+import pytest
+from pygame.event import Event
+
+from failover.ui import StartModel
+from failover.ui.pygame import KEPT_PER_TYPE_MAX, start_screen
+
+pytestmark = pytest.mark.slow
+
+MUSIC_ENDED = pygame.USEREVENT
+TIMER = pygame.USEREVENT + 1
+
+
+def open_window():
+    pygame.display.init()
+    return pygame.display.set_mode((640, 480))
+
+
+@pytest.fixture(autouse=True)
+def window(monkeypatch, tmp_path):
+    monkeypatch.setenv("SDL_VIDEODRIVER", "dummy")
+    monkeypatch.setenv("FAILOVER_ROOMS", str(tmp_path))
+    open_window()
+    pygame.event.clear()
+    yield
+    pygame.quit()
+
+
+@pytest.fixture
+def after_start_screen(monkeypatch):
+    """Return a function that posts one list of events in each frame, and returns what the game gets afterward."""
+
+    def run(frames):
+        frames = iter(frames)
+
+        def poll(_):
+            events = next(frames, None)
+            for event in events or ():
+                pygame.event.post(event)
+            return "the open game" if events is None else None
+
+        monkeypatch.setattr(StartModel, "poll", poll)
+        start_screen("org.example.events")
+        return pygame.event.get()
+
+    return run
+
+
+def test_the_game_gets_the_events_that_report_a_state_but_no_input(after_start_screen):
+    states = [Event(pygame.WINDOWFOCUSLOST), Event(MUSIC_ENDED), Event(pygame.WINDOWFOCUSGAINED)]
+    inputs = [
+        Event(pygame.KEYDOWN, key=pygame.K_a, mod=0),
+        Event(pygame.TEXTINPUT, text="a"),
+        Event(pygame.KEYUP, key=pygame.K_a, mod=0),
+        Event(pygame.MOUSEBUTTONDOWN, pos=(1, 1), button=1),
+        Event(pygame.MOUSEWHEEL, y=1),
+        Event(pygame.JOYBUTTONDOWN, button=0),
+        Event(pygame.FINGERDOWN),
+    ]
+    assert after_start_screen([states[::-1], inputs, states]) == states
+
+
+def test_a_flood_of_events_is_bounded_and_displaces_no_others(after_start_screen):
+    sizes = [Event(pygame.VIDEORESIZE, size=(width, 480)) for width in range(640, 940)]
+    numbered = [Event(pygame.USEREVENT + 2, number=number) for number in range(300)]
+    events = after_start_screen([[Event(MUSIC_ENDED)], [Event(TIMER)] * 300, sizes, numbered])
+    assert events == [Event(MUSIC_ENDED), Event(TIMER), sizes[-1], *numbered[:KEPT_PER_TYPE_MAX]]
+
+
+def test_the_game_can_open_every_controller_that_is_announced(after_start_screen, monkeypatch):
+    plugged_in = [7, 8, 9]  # the game has already opened the first
+    joystick = SimpleNamespace(
+        get_init=lambda: True,
+        get_count=lambda: len(plugged_in),
+        Joystick=lambda index: SimpleNamespace(get_instance_id=lambda: plugged_in[index]),
+    )
+    monkeypatch.setattr(pygame, "joystick", joystick)
+
+    def frames():
+        yield [Event(pygame.JOYDEVICEADDED, device_index=index) for index in (1, 2)]
+        del plugged_in[:2]
+        yield [Event(pygame.JOYDEVICEREMOVED, instance_id=each) for each in (7, 8)]
+
+    assert after_start_screen(frames()) == [
+        Event(pygame.JOYDEVICEADDED, device_index=0),
+        Event(pygame.JOYDEVICEREMOVED, instance_id=7),
+    ]
