@@ -160,7 +160,7 @@ def _read_events(timeout_ms: int) -> list[pygame.event.Event]:
 class Overlay:
     """Draws the code, the lobby, the prompt, notices and the list of players over a game.
 
-    In each frame, pass the input through `filter`, poll the game as usual, and call `draw` last.
+    In each frame, read the events with `filter`, poll the game as usual, and call `draw` last.
 
     Args:
         game: The open room or `Hosting`.
@@ -189,8 +189,14 @@ class Overlay:
         self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
         self._keys_down: set[int] = set()
 
-    def filter(self, events: Iterable[pygame.event.Event]) -> list[pygame.event.Event]:
-        """Handle the input that is meant for the overlay, and return the rest: `filter(pygame.event.get())`."""
+    def filter(self, events: Iterable[pygame.event.Event] | None = None) -> list[pygame.event.Event]:
+        """Handle the input that is meant for the overlay, and return the other events.
+
+        Call it without an argument, in place of `pygame.event.get()`. On Windows, that function stalls the game
+        for all players while the host's window is being dragged.
+        """
+        if events is None:
+            events = _read_events(timeout_ms=1)  # 0 would wait forever
         return [event for event in events if not self._takes(event)]
 
     def draw(self, surface: pygame.Surface | None = None) -> None:

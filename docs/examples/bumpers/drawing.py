@@ -29,10 +29,9 @@ def open_window(name: str) -> Surface:
     return pygame.display.set_mode(SIZE)
 
 
-def pressed_keys(filter_events: Callable[[Events], Events] = list) -> list[int] | None:
+def pressed_keys(get_events: Callable[[], Events] = pygame.event.get) -> list[int] | None:
     """Return the keys that were pressed since the last call, or None if the window was closed."""
-    # Unlike a plain get(), wait() lets other threads run while the window is dragged on Windows.
-    events = filter_events([pygame.event.wait(1), *pygame.event.get(pump=False)])
+    events = get_events()
     if any(event.type == pygame.QUIT for event in events):
         return None
     return [event.key for event in events if event.type == pygame.KEYDOWN]

@@ -30,8 +30,7 @@ class Window:
     def run(self) -> None:
         clock = pygame.time.Clock()
         while True:
-            # Unlike a plain get(), wait() lets the room run while the window is dragged on Windows.
-            for event in self.overlay.filter([pygame.event.wait(1), *pygame.event.get(pump=False)]):
+            for event in self.overlay.filter():
                 if event.type == pygame.QUIT:
                     return
                 if event.type == pygame.MOUSEBUTTONDOWN and event.button == pygame.BUTTON_LEFT:

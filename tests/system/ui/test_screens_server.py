@@ -14,7 +14,7 @@ with start_screen("org.example.mine", server="server.py") as hosting:
         print("Gold:", int(connection.recv(100)), flush=True)
     overlay = Overlay(hosting)
     while True:
-        overlay.filter(pygame.event.get())
+        overlay.filter()
         hosting.poll(0.03)
         overlay.draw()
         print("Survives:", hosting.survives_crash, flush=True)

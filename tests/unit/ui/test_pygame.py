@@ -1,13 +1,14 @@
 """The pygame front end with SDL's dummy driver, and without an open game."""
 
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pygame
 import pytest
 from pygame.event import Event
 
-from failover.ui import StartModel
-from failover.ui.pygame import KEPT_PER_TYPE_MAX, start_screen
+from failover.ui import OverlayState, StartModel
+from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, start_screen
 
 pytestmark = pytest.mark.slow
 
@@ -28,6 +29,15 @@ def window(monkeypatch, tmp_path):
     pygame.event.clear()
     yield
     pygame.quit()
+
+
+@pytest.fixture
+def model(monkeypatch):
+    """Replace the model of every overlay."""
+    model = Mock(take_notices=list)
+    model.state.return_value = OverlayState("K7QF-3MDA", "", "Ada", None, (), True, "", (), False, False)
+    monkeypatch.setattr("failover.ui.pygame.OverlayModel", Mock(return_value=model))
+    return model
 
 
 @pytest.fixture
@@ -89,3 +99,17 @@ def test_the_game_can_open_every_controller_that_is_announced(after_start_screen
         Event(pygame.JOYDEVICEADDED, device_index=0),
         Event(pygame.JOYDEVICEREMOVED, instance_id=7),
     ]
+
+
+def test_filter_reads_the_events_without_holding_the_gil_in_a_pump(model, monkeypatch):
+    get = Mock(wraps=pygame.event.get)
+    monkeypatch.setattr(pygame.event, "get", get)
+    overlay = Overlay(Mock())
+    assert overlay.filter() == []
+    get.assert_called_once_with(pump=False)
+
+    space = Event(pygame.KEYDOWN, key=pygame.K_SPACE)
+    for event in (Event(TIMER), Event(pygame.KEYDOWN, key=pygame.K_F2), space):
+        pygame.event.post(event)
+    assert overlay.filter([]) == []
+    assert overlay.filter() == [Event(TIMER), space]
