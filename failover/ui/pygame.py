@@ -269,15 +269,13 @@ class _Toolkit:
     """Measures and draws cards. pygame has no font fallback, so this picks a font for each character."""
 
     def __init__(self, theme: Theme) -> None:
-        pygame.font.init()
+        _open_font.cache_clear()  # the game may have called `pygame.font.quit`
         self._theme = theme
         self._images: dict[Card, pygame.Surface] = {}
         self._cards: tuple[Card, ...] = ()
         self._blits: list[tuple[pygame.Surface, tuple[float, float]]] = []
         self._pointer: tuple[bool, bool] | None = None
         """Whether the game's pointer was visible and grabbed, while a dialog has changed that."""
-        # These caches belong to the instance, because `pygame.quit` invalidates every font.
-        self._font = cache(self._load_font)
         self._family_of = cache(self._find_family)
         self._measure = lru_cache(4096)(self._compute_width)
         self._line = lru_cache(256)(self._render_line)
@@ -363,12 +361,19 @@ class _Toolkit:
                 return family
         return families[0]
 
-    def _load_font(self, family: str, size: int, is_bold: bool) -> pygame.font.Font:
+    def _font(self, family: str, size: int, is_bold: bool) -> pygame.font.Font:
         if not family:
-            return pygame.font.Font(pygame.font.get_default_font(), size)
+            return _open_font(pygame.font.get_default_font(), size)
         if family == self._theme.font and self._theme.has_font_file:
-            return pygame.font.Font(family, size)
-        return pygame.font.Font(_font_path(family, is_bold), size)
+            return _open_font(family, size)
+        return _open_font(_font_path(family, is_bold), size)
+
+
+@cache
+def _open_font(path: str | None, size: int) -> pygame.font.Font:
+    pygame.font.init()
+    pygame.register_quit(_open_font.cache_clear)  # `pygame.quit` invalidates every font
+    return pygame.font.Font(path, size)
 
 
 @cache

@@ -7,7 +7,7 @@ import pygame
 import pytest
 from pygame.event import Event
 
-from failover.ui import OverlayState, StartModel
+from failover.ui import OverlayState, StartModel, Theme
 from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, start_screen
 
 pytestmark = pytest.mark.slow
@@ -16,16 +16,12 @@ MUSIC_ENDED = pygame.USEREVENT
 TIMER = pygame.USEREVENT + 1
 
 
-def open_window():
-    pygame.display.init()
-    return pygame.display.set_mode((640, 480))
-
-
 @pytest.fixture(autouse=True)
 def window(monkeypatch, tmp_path):
     monkeypatch.setenv("SDL_VIDEODRIVER", "dummy")
     monkeypatch.setenv("FAILOVER_ROOMS", str(tmp_path))
-    open_window()
+    pygame.display.init()
+    pygame.display.set_mode((640, 480))
     pygame.event.clear()
     yield
     pygame.quit()
@@ -113,3 +109,15 @@ def test_filter_reads_the_events_without_holding_the_gil_in_a_pump(model, monkey
         pygame.event.post(event)
     assert overlay.filter([]) == []
     assert overlay.filter() == [Event(TIMER), space]
+
+
+def test_an_overlay_survives_a_restart_of_pygame(model):
+    overlay = Overlay(Mock())
+    for width in (640, 641, 800):  # the second size needs the same fonts as the first
+        pygame.quit()
+        pygame.display.init()
+        window = pygame.display.set_mode((width, 480))
+        overlay._toolkit._measure.cache_clear()  # as if the text were new
+        overlay.filter()
+        overlay.draw()
+        assert window.get_at((width - 20, 10))[:3] == Theme().panel  # the badge
