@@ -352,8 +352,9 @@ class _Toolkit:
 
     def _find_family(self, character: str) -> str:
         """Return the first family that draws something other than its placeholder for a missing glyph."""
-        families = [self._theme.font] if self._theme.has_font_file else []
-        families += [each for each in (self._theme.font, *FONT_FAMILIES) if each and _font_path(each, False)]
+        own = str(self._theme.font)
+        families = [own] if self._theme.has_font_file else []
+        families += [each for each in (own, *FONT_FAMILIES) if each and _font_path(each, False)]
         families.append("")
         for family in families:
             font = self._font(family, 16, False)

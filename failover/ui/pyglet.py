@@ -370,12 +370,12 @@ class _Toolkit:
 
 def _font_families(theme: Theme) -> list[Any]:
     """Return the names of the installed fonts, in order of preference. None stands for pyglet's default."""
-    own = theme.font
+    own = str(theme.font)
     if theme.has_font_file:
         from pyglet.font.ttf import TruetypeInfo  # noqa: PLC0415  # most games do not need this import
 
-        pyglet.font.add_file(theme.font)
-        own = TruetypeInfo(theme.font).get_name("family") or ""
+        pyglet.font.add_file(own)
+        own = TruetypeInfo(own).get_name("family") or ""
     return [each for each in (own, *FONT_FAMILIES) if each and pyglet.font.have_font(each)] or [None]
 
 
