@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from itertools import groupby
 from typing import Any, overload
 
@@ -274,8 +274,8 @@ class _Toolkit:
         self._images: dict[Card, pygame.Surface] = {}
         self._cards: tuple[Card, ...] = ()
         self._blits: list[tuple[pygame.Surface, tuple[float, float]]] = []
-        self._pointer: tuple[bool, bool] | None = None
-        """Whether the game's pointer was visible and grabbed, while a dialog has changed that."""
+        self._undo: dict[str, Callable[[], object]] = {}
+        """Restores each of the game's settings that `free_pointer` has changed."""
         self._family_of = cache(self._find_family)
         self._measure = lru_cache(4096)(self._compute_width)
         self._line = lru_cache(256)(self._render_line)
@@ -304,17 +304,14 @@ class _Toolkit:
 
     def free_pointer(self, is_needed: bool) -> None:
         """Show and release the pointer while it is needed, and then restore the game's settings."""
-        if is_needed and self._pointer is None:
-            self._pointer = (pygame.mouse.get_visible(), pygame.event.get_grab())
+        while self._undo and not is_needed:
+            self._undo.popitem()[1]()
+        if is_needed and not pygame.mouse.get_visible():
             pygame.mouse.set_visible(True)
+            self._undo["visible"] = partial(pygame.mouse.set_visible, False)
+        if is_needed and pygame.event.get_grab():
             pygame.event.set_grab(False)
-        elif not is_needed and self._pointer is not None:
-            was_visible, was_grabbed = self._pointer
-            self._pointer = None
-            if not was_visible:  # otherwise, keep whatever the game has chosen meanwhile
-                pygame.mouse.set_visible(False)
-            if was_grabbed:
-                pygame.event.set_grab(True)
+            self._undo["grab"] = partial(pygame.event.set_grab, True)
 
     def draw(self, surface: pygame.Surface, cards: tuple[Card, ...]) -> None:
         if cards is not self._cards:

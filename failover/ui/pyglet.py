@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from typing import Any, overload
 
 import pyglet
@@ -257,8 +257,8 @@ class _Toolkit:
         self._measure = lru_cache(4096)(self._compute_width)
         self._drawn: dict[tuple[int, float, float, Box | Text], Any] = {}
         self._shown: object = None
-        self._pointer: tuple[bool, bool] | None = None
-        """Whether the game's pointer was visible and exclusive, while a dialog has changed that."""
+        self._undo: dict[str, Callable[[], None]] = {}
+        """Restores each of the game's settings that `free_pointer` has changed."""
 
     def measure(self, text: str, size: int, is_bold: bool) -> float:
         return self._measure(text, size, is_bold)
@@ -280,12 +280,17 @@ class _Toolkit:
     def free_pointer(self, is_needed: bool) -> None:
         """Show and release the pointer while it is needed, and then restore the game's settings."""
         window = self._window
-        if is_needed and self._pointer is None:
-            self._pointer = (getattr(window, "_mouse_visible", True), getattr(window, "_mouse_exclusive", False))
-            self._set_pointer(is_freed=True)
-        elif not is_needed and self._pointer is not None:
-            self._set_pointer(is_freed=False)
-            self._pointer = None
+        while self._undo and not is_needed:
+            self._undo.popitem()[1]()
+        # pyglet has no public getters, and its class for Windows uses another name than the others.
+        if is_needed and (
+            getattr(window, "_mouse_exclusive", False) or getattr(window, "_exclusive_mouse", False)
+        ):
+            window.set_exclusive_mouse(False)
+            self._undo["exclusive"] = partial(window.set_exclusive_mouse, True)
+        if is_needed and not getattr(window, "_mouse_visible", True):
+            window.set_mouse_visible(True)
+            self._undo["visible"] = partial(window.set_mouse_visible, False)
 
     def handle_mouse(self, view: Screen, event: str, arguments: tuple[Any, ...]) -> bool:
         if event not in ("on_mouse_motion", "on_mouse_press", "on_mouse_release"):
@@ -316,14 +321,6 @@ class _Toolkit:
             if clears:
                 pyglet.shapes.Rectangle(0, 0, width, height, self._theme.background).draw()
             self._batch.draw()
-
-    def _set_pointer(self, *, is_freed: bool) -> None:
-        assert self._pointer is not None
-        was_visible, was_exclusive = self._pointer
-        if was_exclusive:
-            self._window.set_exclusive_mouse(not is_freed)
-        if not was_visible:
-            self._window.set_mouse_visible(is_freed)
 
     def _create(self, order: int, left: float, top: float, item: Box | Text) -> Any:
         layer = item.layer if isinstance(item, Box) else TEXT_LAYER

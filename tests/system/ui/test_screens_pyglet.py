@@ -65,3 +65,21 @@ def test_both_screens_handle_the_keys_of_other_systems(run):
             window.dispatch_event("on_key_release", key.TAB, 0)
             assert not window.pressed_keys
     """)
+
+
+def test_a_dialog_frees_the_pointer_on_windows_even_if_the_game_captures_it_again(run):
+    run("""
+        class Win32Window(pyglet.window.Window):
+            def set_exclusive_mouse(self, exclusive=True):
+                self._exclusive_mouse = exclusive
+
+        window = Win32Window()
+        with create_room(CountTogether, name="Ada", bind="127.0.0.1") as room:
+            overlay = Overlay(room, window)
+            for _ in range(2):
+                window.set_exclusive_mouse(True)
+                window.flip()  # draws the lobby
+                assert not window._exclusive_mouse
+            overlay.remove()
+            assert window._exclusive_mouse
+    """)

@@ -121,3 +121,16 @@ def test_an_overlay_survives_a_restart_of_pygame(model):
         overlay.filter()
         overlay.draw()
         assert window.get_at((width - 20, 10))[:3] == Theme().panel  # the badge
+
+
+def test_a_dialog_shows_the_pointer_even_if_the_game_hides_it_meanwhile(model):
+    overlay = Overlay(Mock())
+    toggle = [Event(pygame.KEYDOWN, key=pygame.K_F2), Event(pygame.KEYUP, key=pygame.K_F2)]
+    overlay.filter(toggle)
+    overlay.draw()
+    pygame.mouse.set_visible(False)
+    overlay.draw()
+    assert pygame.mouse.get_visible()
+    overlay.filter(toggle)
+    overlay.draw()
+    assert not pygame.mouse.get_visible()
