@@ -32,6 +32,7 @@ FRAME_S = 1 / 60
 POINTS_PER_PIXEL = 72 / 96
 TEXT_LAYER = 9
 _DEFAULT_THEME = Theme()
+_INPUT = ("on_key", "on_text", "on_mouse")
 
 Window = pyglet.window.BaseWindow
 
@@ -72,7 +73,7 @@ def start_screen(
     if is_tryout():
         return launcher.open("Player", None)
     title = title or launcher.title
-    shown = window or pyglet.window.Window(640, 480, title)
+    shown = window or _open_window(title)
     toolkit = _Toolkit(shown, theme)
     model = StartModel(launcher)
     view = StartView(model, toolkit, theme, title)
@@ -80,7 +81,13 @@ def start_screen(
     start_input = _StartInput(view, toolkit, text_input)
     hook = _Hook(shown, start_input.takes, lambda: toolkit.draw(view.cards, clears=True))
     toolkit.free_pointer(True)
+    # pyglet's loop would run the game's scheduled functions, even when the player only drags the window on
+    # Windows, and would remember the closing of the last window as a request to exit.
+    games_loop = pyglet.app.event_loop
+    pyglet.app.event_loop = pyglet.app.EventLoop()
+    pyglet.app.event_loop.clock = pyglet.clock.Clock()
     try:
+        pyglet.app.platform_event_loop.start()  # on macOS, this gives the program the focus
         while (opened := model.poll()) is None:
             shown.switch_to()
             view.update(shown.get_framebuffer_size(), time.monotonic())
@@ -97,16 +104,19 @@ def start_screen(
         text_input.close()
         hook.remove()
         if window is None:
-            _close_without_ending_the_app(shown)
-        elif start_input.size is not None:
-            window.dispatch_event("on_resize", *start_input.size)
+            shown.close()
+        else:
+            for event, arguments in start_input.kept.items():
+                window.dispatch_event(event, *arguments)
+        pyglet.app.event_loop = games_loop
 
 
-def _close_without_ending_the_app(window: Window) -> None:
-    """pyglet ends its event loop when the last window closes, and remembers that for the next `run`."""
-    has_exit = pyglet.app.event_loop.has_exit
-    window.close()
-    pyglet.app.event_loop.has_exit = has_exit
+def _open_window(title: str) -> Window:
+    window = pyglet.window.Window(640, 480, title)
+    scale = window.screen.get_scale()
+    if scale > 1 and window.get_framebuffer_size() == (640, 480):  # `dpi_scaling` has not enlarged it
+        window.set_size(round(640 * scale), round(480 * scale))
+    return window
 
 
 class _StartInput:
@@ -117,15 +127,13 @@ class _StartInput:
         self._text_input = text_input
         self._toolkit = toolkit
         self.is_closed = False
-        self.size: tuple[Any, ...] | None = None
-        """The arguments of the latest `on_resize`, which the game receives afterward."""
+        self.kept: dict[str, tuple[Any, ...]] = {}
+        """The latest arguments of each event that reports a state, oldest first. The game gets them afterward."""
 
     def takes(self, event: str, arguments: tuple[Any, ...]) -> bool:
         match event, arguments:
             case "on_close", _:
                 self.is_closed = True
-            case "on_resize", _:
-                self.size = arguments
             case "on_text", (text,):
                 self._view.on_text(self._text_input.join_surrogates(text))
             case "on_text_motion", (motion,) if motion in MOTIONS:
@@ -138,8 +146,11 @@ class _StartInput:
                     name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
                 if name not in MOTIONS.values():
                     self._view.on_key(name)
-            case _:
+            case _ if event.startswith(_INPUT):
                 self._toolkit.handle_mouse(self._view, event, arguments)
+            case _ if event.startswith("on_"):
+                self.kept.pop(event, None)
+                self.kept[event] = arguments
         return event.startswith("on_")  # the others are internal to pyglet
 
 

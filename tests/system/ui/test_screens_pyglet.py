@@ -83,3 +83,52 @@ def test_a_dialog_frees_the_pointer_on_windows_even_if_the_game_captures_it_agai
             overlay.remove()
             assert window._exclusive_mouse
     """)
+
+
+def test_the_game_gets_the_latest_of_each_state_after_the_start_screen(run):
+    run("""
+        def disturb(window):
+            events.clear()
+            window.dispatch_event("on_mouse_scroll", 1, 1, 0, 1)
+            for dpi in (120, 192):
+                window.dispatch_event("on_file_drop", 1, 1, [f"{dpi}.map"])
+                window.dispatch_event("on_scale", dpi / 96, dpi)
+            assert events == []
+
+        events = []
+        window = pyglet.window.Window()
+        for name in ("on_mouse_scroll", "on_file_drop", "on_scale"):
+            window.set_handler(name, lambda *arguments: events.append(arguments))
+        with run_start_screen(disturb, window):
+            window.dispatch_events()
+            assert events == [(1, 1, ["192.map"]), (2.0, 192)]
+    """)
+
+
+def test_the_start_screen_starts_the_platform_and_leaves_the_games_loop_alone(run):
+    run("""
+        def drag(window):
+            assert calls == ["start"]  # which macOS needs for the focus
+            pyglet.app.event_loop.enter_blocking()  # as on Windows
+            pyglet.app.event_loop.exit_blocking()
+
+        calls = []
+        pyglet.app.platform_event_loop.start = lambda: calls.append("start")
+        pyglet.clock.schedule(lambda dt: calls.append("update"))
+        games_loop = pyglet.app.event_loop
+        with run_start_screen(drag):
+            assert calls == ["start"]
+            assert pyglet.app.event_loop is games_loop and not games_loop.has_exit
+    """)
+
+
+@pytest.mark.parametrize("scaling", ["platform", "stretch"])  # the defaults of pyglet and arcade
+def test_the_start_screens_own_window_follows_the_displays_scale(run, scaling):
+    run(f"""
+        def check_size(window):
+            assert window.get_framebuffer_size() == (960, 720), window.get_framebuffer_size()
+
+        pyglet.options.dpi_scaling = {scaling!r}
+        pyglet.display.xlib.XlibScreen.get_dpi = lambda screen: 144
+        run_start_screen(check_size).close()
+    """)
