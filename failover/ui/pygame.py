@@ -46,7 +46,7 @@ def start_screen(
 ) -> OpenGame:
     """Let the player host, join or continue a game, and return it once it is open. `failover try` skips this.
 
-    The screen uses the game's window, or opens one if there is none yet. Closing it raises `SystemExit`.
+    The screen uses the game's window, or opens one if there is none yet. Closing it or Ctrl+C raises `SystemExit`.
 
     Args:
         game: Your `Game` subclass for a room, or the `game_id` for `share_hosting`.
@@ -82,6 +82,8 @@ def start_screen(
             for event in _read_events(FRAME_MS):
                 start_input.handle(event)
         return opened
+    except KeyboardInterrupt:
+        raise SystemExit from None
     finally:
         model.cancel()
         toolkit.free_pointer(False)

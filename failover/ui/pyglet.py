@@ -60,7 +60,7 @@ def start_screen(
 ) -> OpenGame:
     """Let the player host, join or continue a game, and return it once it is open. `failover try` skips this.
 
-    Call it before `pyglet.app.run` or `arcade.run`. Closing the window raises `SystemExit`.
+    Call it before `pyglet.app.run` or `arcade.run`. Closing the window or Ctrl+C raises `SystemExit`.
 
     Args:
         game: Your `Game` subclass for a room, or the `game_id` for `share_hosting`.
@@ -98,6 +98,8 @@ def start_screen(
                 raise SystemExit
             time.sleep(FRAME_S)
         return opened
+    except KeyboardInterrupt:
+        raise SystemExit from None
     finally:
         model.cancel()
         toolkit.close()

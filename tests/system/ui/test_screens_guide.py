@@ -1,5 +1,6 @@
 """The samples of docs/screens.md, exactly as printed."""
 
+import signal
 import sys
 from pathlib import Path
 
@@ -29,6 +30,20 @@ def test_a_click_in_the_window_places_a_dot_under_the_overlay(display, tmp_path,
         ada.wait(lambda: ada.pixels().at(100, 400) != empty, "the dot")
         assert ada.pixels().at(700, 14) == (26, 29, 41)  # the badge
         assert ada.close() == 0
+        assert "Traceback" not in ada.process.output
+
+
+@pytest.mark.usefixtures("blank_windows")
+@pytest.mark.parametrize("sample", [PYGAME, PYGLET], ids=["pygame", "pyglet"])
+@pytest.mark.parametrize("place", ["start screen", "game"])
+def test_ctrl_c_ends_a_sample_without_a_traceback(display, tmp_path, sample, place):
+    if place == "start screen":  # it must not depend on the program
+        sample = sample.replace("suppress(KeyboardInterrupt), ", "")
+    with ScreensWindow(display, tmp_path / "Ada", save(tmp_path, sample)) as ada:
+        ada.shows("Your name")
+        if place == "game":
+            ada.host("Ada")
+        assert ada.process.stop(signal.SIGINT) == 0, ada.process.output
         assert "Traceback" not in ada.process.output
 
 
