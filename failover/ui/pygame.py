@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cache, lru_cache, partial
 from itertools import groupby
+from pathlib import Path
 from typing import Any, overload
 
 import pygame
@@ -32,6 +33,8 @@ _ADDITIONS = {
     pygame.JOYDEVICEREMOVED: pygame.JOYDEVICEADDED,
     pygame.CONTROLLERDEVICEREMOVED: pygame.CONTROLLERDEVICEADDED,
 }
+_REGULAR_FACES = {"segoeuil.ttf": "segoeui.ttf", "msyhl.ttc": "msyh.ttc", "yugothl.ttc": "YuGothR.ttc"}
+"""On Windows, pygame mistakes the light face of these fonts for the regular one."""
 _DEFAULT_THEME = Theme()
 
 
@@ -378,7 +381,9 @@ def _open_font(path: str | None, size: int) -> pygame.font.Font:
 
 @cache
 def _font_path(family: str, is_bold: bool) -> str | None:
-    return pygame.font.match_font(family, is_bold) if family.lower().replace(" ", "") in _installed() else None
+    path = pygame.font.match_font(family, is_bold) if family.lower().replace(" ", "") in _installed() else None
+    regular = _REGULAR_FACES.get(Path(path or "").name.lower())
+    return str(Path(path).with_name(regular)) if path and regular else path
 
 
 @cache

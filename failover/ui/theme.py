@@ -34,8 +34,10 @@ FONT_FAMILIES = (
     "Segoe UI Emoji",
     "PingFang SC",
     "Hiragino Sans",
+    "Hiragino Sans GB",
     "Apple SD Gothic Neo",
     "Arial Unicode MS",
+    "Arial Unicode",  # on macOS, pygame knows a font by its file's name
     "Noto Sans CJK SC",
     "Noto Sans CJK JP",
     "WenQuanYi Zen Hei",

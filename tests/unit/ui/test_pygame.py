@@ -1,14 +1,17 @@
 """The pygame front end with SDL's dummy driver, and without an open game."""
 
+from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pygame
+import pygame.sysfont
 import pytest
 from pygame.event import Event
 
 from failover.ui import OverlayState, StartModel, Theme
-from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, start_screen
+from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, _font_path, start_screen
+from failover.ui.theme import FONT_FAMILIES
 
 pytestmark = pytest.mark.slow
 
@@ -134,3 +137,29 @@ def test_a_dialog_shows_the_pointer_even_if_the_game_hides_it_meanwhile(model):
     overlay.filter(toggle)
     overlay.draw()
     assert not pygame.mouse.get_visible()
+
+
+@pytest.mark.parametrize(
+    ("system", "installed", "used"),
+    [
+        (
+            "win",
+            {"Segoe UI (TrueType)": "segoeui.ttf", "Segoe UI Light (TrueType)": "segoeuil.ttf"},
+            ["segoeui.ttf"],
+        ),
+        (
+            "darwin",
+            {"Hiragino Sans GB": "Hiragino Sans GB.ttc", "Arial Unicode": "Arial Unicode.ttf"},
+            ["Hiragino Sans GB.ttc", "Arial Unicode.ttf"],
+        ),
+    ],
+)
+def test_the_fonts_of_windows_and_macos_are_found_under_pygames_names(monkeypatch, system, installed, used):
+    fonts = {}
+    for name, path in installed.items():
+        getattr(pygame.sysfont, f"_parse_font_entry_{system}")(name, path, fonts)
+    monkeypatch.setattr(pygame.sysfont, "Sysfonts", fonts)
+    monkeypatch.setattr(pygame.sysfont, "is_init", True)
+    monkeypatch.setattr("failover.ui.pygame._installed", fonts.keys)
+    paths = [_font_path.__wrapped__(family, False) for family in FONT_FAMILIES]
+    assert [Path(path).name for path in paths if path] == used
