@@ -15,6 +15,8 @@ from functools import partial
 from typing import Any, Literal, get_args
 
 from failover import Prompt, UsageError
+from failover.rooms import Room, is_tryout
+from failover.ui.launcher import OpenGame
 from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
 from failover.ui.overlay_model import OverlayModel, PlayerRow
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
@@ -57,9 +59,11 @@ class _Notices:
 
 
 class OverlayView(Screen):
-    """Shows a badge in a corner, at most one dialog, and the notices."""
+    """Shows a badge in a corner, at most one dialog, and the notices. The badge begins with any `name`."""
 
-    def __init__(self, model: OverlayModel, toolkit: Toolkit, theme: Theme, corner: Corner, key: str) -> None:
+    def __init__(
+        self, model: OverlayModel, toolkit: Toolkit, theme: Theme, corner: Corner, key: str, name: str = ""
+    ) -> None:
         if corner not in get_args(Corner):
             raise UsageError(f"corner must be one of {', '.join(get_args(Corner))}, got {corner!r}")
         super().__init__(toolkit, theme)
@@ -68,6 +72,7 @@ class OverlayView(Screen):
         self._model = model
         self._corner = corner
         self._key = key
+        self._name = name
         self._state = model.state(with_players=False)
         self._refresh_at = -math.inf
         self._laid_out: object = None
@@ -220,6 +225,8 @@ class OverlayView(Screen):
         if state.is_closed:
             host = "Disconnected"
         code = "" if state.is_closed else state.code
+        if self._name:
+            code = f"You: {style.shorten(self._name, 110, SMALL_SIZE)}   {code}".strip()
         key = self._key.upper()
         code_width = style.width_of(code, SMALL_SIZE, is_bold=True) + 10 if code else 0
         key_width = style.width_of(key, 11) + 14
@@ -357,6 +364,13 @@ class OverlayView(Screen):
         notes = style.shorten(" · ".join(row.notes), right - left, 12)
         card.add_text(notes, left, middle + 10, theme.warning if "Host" in row.notes else theme.hint, 12)
         card.y += ROW_HEIGHT + GAP / 2
+
+
+def tryout_name(game: OpenGame) -> str:
+    """Return the player's name under `failover try`, whose windows would otherwise look alike, or else ""."""
+    if not is_tryout():
+        return ""
+    return game.player.name if isinstance(game, Room) else game.name
 
 
 def _question(prompt: Prompt[Any] | None) -> object:

@@ -18,7 +18,7 @@ from failover.rooms import GameTypes, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
-from failover.ui.overlay_view import Corner, OverlayView
+from failover.ui.overlay_view import Corner, OverlayView, tryout_name
 from failover.ui.screen import Screen
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
@@ -64,8 +64,7 @@ def start_screen(
     pygame.display.init()
     if pygame.display.get_surface() is None:
         pygame.display.set_mode((640, 480))
-        if pygame.display.get_caption()[:1] in ((), ("pygame window",)):
-            pygame.display.set_caption(title)
+        _replace_default_caption(title)
     _check_window()
     toolkit = _Toolkit(theme)
     model = StartModel(launcher)
@@ -191,7 +190,9 @@ class Overlay:
         pygame.display.init()
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._toolkit = _Toolkit(theme)
-        self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key))
+        if name := tryout_name(game):
+            _replace_default_caption(name)
+        self._view = OverlayView(self._model, self._toolkit, theme, corner, _key_name(key), name)
         self._keys_down: set[int] = set()
 
     def filter(self, events: Iterable[pygame.event.Event] | None = None) -> list[pygame.event.Event]:
@@ -250,6 +251,11 @@ def _handle_mouse(view: Screen, event: pygame.event.Event) -> bool:
 
 def _key_name(key: int) -> str:
     return "return" if key == pygame.K_KP_ENTER else pygame.key.name(key) or str(key)
+
+
+def _replace_default_caption(caption: str) -> None:
+    if pygame.display.get_caption()[:1] in ((), ("pygame window",)):
+        pygame.display.set_caption(caption)
 
 
 def _check_window() -> None:

@@ -19,7 +19,7 @@ from failover.rooms import GameTypes, Room, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
-from failover.ui.overlay_view import Corner, OverlayView
+from failover.ui.overlay_view import Corner, OverlayView, tryout_name
 from failover.ui.pyglet_keyboard import MOTIONS, TextInput, key_name, release_shifted_tab
 from failover.ui.screen import Screen
 from failover.ui.start_model import StartModel
@@ -188,7 +188,10 @@ class Overlay:
         self._window = window
         self._model = OverlayModel(game, lobby=lobby, bots=bots)
         self._toolkit = _Toolkit(window, theme)
-        self._view = OverlayView(self._model, self._toolkit, theme, corner, key_name(key))
+        name = tryout_name(game)
+        if name and window.caption in (sys.argv[0], "Arcade Window"):  # the defaults
+            window.set_caption(name)
+        self._view = OverlayView(self._model, self._toolkit, theme, corner, key_name(key), name)
         self._hook = _Hook(window, self._takes, self._draw)
 
     def notify(self, text: str) -> None:

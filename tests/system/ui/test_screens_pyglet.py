@@ -10,12 +10,14 @@ from tests.system.support.program import Program
 pytestmark = pytest.mark.usefixtures("blank_windows")
 
 PREAMBLE = """
+import os
 import pyglet
 from pyglet.window import key
-from failover.rooms import create_room
+from failover.rooms import create_room, tryout
 from failover.ui.pyglet import Overlay, start_screen
 from failover.ui.start_view import StartView
 from tests.system.ui.programs.screens_game import CountTogether
+from tests.unit.ui.support.windows import text_of
 
 def run_start_screen(first_frame, window=None):
     '''Call `first_frame` with the screen's window, and then host a game.'''
@@ -131,4 +133,17 @@ def test_the_start_screens_own_window_follows_the_displays_scale(run, scaling):
         pyglet.options.dpi_scaling = {scaling!r}
         pyglet.display.xlib.XlibScreen.get_dpi = lambda screen: 144
         run_start_screen(check_size).close()
+    """)
+
+
+def test_a_tryout_shows_whose_window_it_is(run):
+    run("""
+        with create_room(CountTogether, name="Ben", bind="127.0.0.1") as room:
+            os.environ[tryout.VARIABLE] = "set"
+            for caption, title in [(None, "Ben"), ("Dots", "Dots")]:
+                window = pyglet.window.Window(caption=caption)
+                overlay = Overlay(room, window)
+                window.flip()
+                assert text_of(overlay._view).startswith("You: Ben ")
+                assert window.caption == title
     """)

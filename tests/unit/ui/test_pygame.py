@@ -9,9 +9,11 @@ import pygame.sysfont
 import pytest
 from pygame.event import Event
 
+from failover.rooms import tryout
 from failover.ui import OverlayState, StartModel, Theme
 from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, _font_path, start_screen
 from failover.ui.theme import FONT_FAMILIES
+from tests.unit.ui.support.windows import text_of
 
 pytestmark = pytest.mark.slow
 
@@ -163,3 +165,20 @@ def test_the_fonts_of_windows_and_macos_are_found_under_pygames_names(monkeypatc
     monkeypatch.setattr("failover.ui.pygame._installed", fonts.keys)
     paths = [_font_path.__wrapped__(family, False) for family in FONT_FAMILIES]
     assert [Path(path).name for path in paths if path] == used
+
+
+@pytest.mark.parametrize(
+    ("variable", "caption", "badge", "title"),
+    [
+        ("", "pygame window", "K7QF-3MDA Host: Ada F2", "pygame window"),
+        ("set", "pygame window", "You: Ben   K7QF-3MDA Host: Ada F2", "Ben"),
+        ("set", "Dots", "You: Ben   K7QF-3MDA Host: Ada F2", "Dots"),
+    ],
+)
+def test_only_a_tryout_shows_whose_window_it_is(model, monkeypatch, variable, caption, badge, title):
+    monkeypatch.setenv(tryout.VARIABLE, variable)
+    pygame.display.set_caption(caption)
+    overlay = Overlay(SimpleNamespace(name="Ben"))
+    overlay.draw()
+    assert text_of(overlay._view) == badge
+    assert pygame.display.get_caption()[0] == title
