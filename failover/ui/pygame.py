@@ -288,11 +288,8 @@ class _Toolkit:
         self._undo: dict[str, Callable[[], object]] = {}
         """Restores each of the game's settings that `free_pointer` has changed."""
         self._family_of = cache(self._find_family)
-        self._measure = lru_cache(4096)(self._compute_width)
+        self.measure = lru_cache(4096)(self._compute_width)
         self._line = lru_cache(256)(self._render_line)
-
-    def measure(self, text: str, size: int, is_bold: bool) -> float:
-        return self._measure(text, size, is_bold)
 
     def copy(self, text: str) -> None:
         with suppress(pygame.error):

@@ -32,7 +32,6 @@ FRAME_S = 1 / 60
 POINTS_PER_PIXEL = 72 / 96
 TEXT_LAYER = 9
 _DEFAULT_THEME = Theme()
-_INPUT = ("on_key", "on_text", "on_mouse")
 
 Window = pyglet.window.BaseWindow
 
@@ -84,7 +83,7 @@ def start_screen(
     # pyglet's loop would run the game's scheduled functions, even when the player only drags the window on
     # Windows, and would remember the closing of the last window as a request to exit.
     games_loop = pyglet.app.event_loop
-    pyglet.app.event_loop = pyglet.app.EventLoop()
+    pyglet.app.event_loop = pyglet.app.base.EventLoop()
     pyglet.app.event_loop.clock = pyglet.clock.Clock()
     try:
         pyglet.app.platform_event_loop.start()  # on macOS, this gives the program the focus
@@ -94,7 +93,7 @@ def start_screen(
             shown.flip()
             text_input.receive()
             shown.dispatch_events()
-            if start_input.is_closed:
+            if start_input.kept.pop("on_close", None) is not None:
                 raise SystemExit
             time.sleep(FRAME_S)
         return opened
@@ -114,7 +113,7 @@ def start_screen(
 
 
 def _open_window(title: str) -> Window:
-    window = pyglet.window.Window(640, 480, title)
+    window: Window = pyglet.window.Window(640, 480, title)
     scale = window.screen.get_scale()
     if scale > 1 and window.get_framebuffer_size() == (640, 480):  # `dpi_scaling` has not enlarged it
         window.set_size(round(640 * scale), round(480 * scale))
@@ -128,14 +127,11 @@ class _StartInput:
         self._view = view
         self._text_input = text_input
         self._toolkit = toolkit
-        self.is_closed = False
         self.kept: dict[str, tuple[Any, ...]] = {}
         """The latest arguments of each event that reports a state, oldest first. The game gets them afterward."""
 
     def takes(self, event: str, arguments: tuple[Any, ...]) -> bool:
         match event, arguments:
-            case "on_close", _:
-                self.is_closed = True
             case "on_text", (text,):
                 self._view.on_text(self._text_input.join_surrogates(text))
             case "on_text_motion", (motion,) if motion in MOTIONS:
@@ -148,7 +144,7 @@ class _StartInput:
                     name = {"tab": "shift+tab", "insert": "paste"}.get(name, name)
                 if name not in MOTIONS.values():
                     self._view.on_key(name)
-            case _ if event.startswith(_INPUT):
+            case _ if event.startswith(("on_key", "on_text", "on_mouse")):
                 self._toolkit.handle_mouse(self._view, event, arguments)
             case _ if event.startswith("on_"):
                 self.kept.pop(event, None)
@@ -270,14 +266,11 @@ class _Toolkit:
         self._batch = pyglet.graphics.Batch()
         self._group = cache(pyglet.graphics.Group)
         self._font = cache(self._load_font)
-        self._measure = lru_cache(4096)(self._compute_width)
+        self.measure = lru_cache(4096)(self._compute_width)
         self._drawn: dict[tuple[int, float, float, Box | Text], Any] = {}
         self._shown: object = None
         self._undo: dict[str, Callable[[], None]] = {}
         """Restores each of the game's settings that `free_pointer` has changed."""
-
-    def measure(self, text: str, size: int, is_bold: bool) -> float:
-        return self._measure(text, size, is_bold)
 
     def copy(self, text: str) -> None:
         self._window.set_clipboard_text(text)

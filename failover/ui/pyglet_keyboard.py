@@ -19,7 +19,11 @@ import unicodedata
 from collections.abc import Callable
 from typing import Any
 
+from pyglet.window import Window
 from pyglet.window import key as keys
+
+if hasattr(Window, "_x_ic"):  # X11
+    from pyglet.libs.x11 import xlib
 
 TEXT_SIZE_MAX = 4_096
 """Maximum number of bytes of text accepted from an input method at once. Any excess is dropped."""
@@ -71,7 +75,7 @@ class TextInput:
         """On X11, pyglet's own input context. It is the fallback, so that `_x_ic` is always valid."""
         if self._built_in:
             self._attach_built_in(window._view)
-            _xlib().XUnsetICFocus(self._built_in)
+            xlib.XUnsetICFocus(self._built_in)
             window._event_text_symbol = self._read_key_event
             if os.environ.get("XMODIFIERS"):
                 window._x_ic = self._open_users_method() or self._built_in
@@ -80,7 +84,7 @@ class TextInput:
         """Enable or disable the input method, depending on whether a text field has focus."""
         if self._built_in and self._is_enabled != self._is_typing():
             self._is_enabled = self._is_typing()
-            set_focus = _xlib().XSetICFocus if self._is_enabled else _xlib().XUnsetICFocus
+            set_focus = xlib.XSetICFocus if self._is_enabled else xlib.XUnsetICFocus
             set_focus(self._window._x_ic)
 
     def receive(self) -> None:
@@ -101,19 +105,18 @@ class TextInput:
     def close(self) -> None:
         """Give the window pyglet's own text input back."""
         if self._users_method:
-            _xlib().XCloseIM(self._users_method)  # this also destroys its input context
+            xlib.XCloseIM(self._users_method)  # this also destroys its input context
         if self._built_in:
             self._use_built_in()
             self._attach_built_in(self._window._window)
-            _xlib().XSetICFocus(self._built_in)
+            xlib.XSetICFocus(self._built_in)
             del self._window._event_text_symbol
 
     def _attach_built_in(self, x_window: int) -> None:
-        _xlib().XSetICValues(self._built_in, b"focusWindow", ctypes.c_ulong(x_window), None)
+        xlib.XSetICValues(self._built_in, b"focusWindow", ctypes.c_ulong(x_window), None)
 
     def _open_users_method(self) -> Any:
         """Return an input context for the method that XMODIFIERS names, or a false value if it is unavailable."""
-        xlib = _xlib()
         window = self._window
         xlib.XSetLocaleModifiers(b"")
         method = self._users_method = xlib.XOpenIM(window.display._display, None, None, None)
@@ -137,7 +140,6 @@ class TextInput:
         Text produced by the input method arrives in an event with keycode 0.
         """
         self.update()  # the key may directly follow the focus
-        xlib = _xlib()
         # While the mouse pointer is outside the window, X11 sends key events to the view's parent. Passing the
         # view here lets the input method receive those too.
         if xlib.XFilterEvent(event, self._window._view):
@@ -160,9 +162,3 @@ def _key(symbol: int, keycode: int) -> int | None:
         return None
     small = symbol + 32 if 65 <= symbol <= 90 else symbol  # convert to lowercase, since Shift changes the keysym
     return small if small in keys._key_names else int(keys.user_key(keycode))
-
-
-def _xlib() -> Any:
-    from pyglet.libs.x11 import xlib  # noqa: PLC0415 - X11 only
-
-    return xlib

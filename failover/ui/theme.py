@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import os
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
@@ -33,7 +32,6 @@ FONT_FAMILIES = (
     "Leelawadee UI",
     "Segoe UI Emoji",
     "PingFang SC",
-    "Hiragino Sans",
     "Hiragino Sans GB",
     "Apple SD Gothic Neo",
     "Arial Unicode MS",
@@ -78,7 +76,7 @@ class Theme:
     """Marks pauses, and what a choice loses."""
     error: ColorLike = (255, 128, 118)
     """Marks mistakes."""
-    font: str | os.PathLike[str] = ""
+    font: str | Path = ""
     """The name of an installed font, or the path of a .ttf or .otf file. Other fonts supply missing characters."""
     scale: float = 1.0
     """Enlarges or shrinks everything. The screens also grow with the window, and shrink to fit into it."""
@@ -91,9 +89,7 @@ class Theme:
         if self.has_font_file:
             object.__setattr__(self, "font", _find_font(str(self.font)))
         elif not isinstance(self.font, str):
-            raise UsageError(
-                f"font must be a font's name or the path of a .ttf or .otf file, got {self.font!r:.80}"
-            )
+            raise UsageError(f"font must be a font's name, or a .ttf or .otf file, got {self.font!r:.80}")
 
     @property
     def has_font_file(self) -> bool:
@@ -114,9 +110,9 @@ def _find_font(path: str) -> str:
     """Look in the working directory, and then beside the main script."""
     main_script = getattr(sys.modules.get("__main__"), "__file__", None)
     folders = [Path(main_script).resolve().parent] if main_script else []
-    candidates = dict.fromkeys(str(folder / path) for folder in (Path.cwd(), *folders))
-    for candidate in filter(os.path.isfile, candidates):
-        return candidate
+    candidates = dict.fromkeys(folder / path for folder in (Path.cwd(), *folders))
+    for candidate in filter(Path.is_file, candidates):
+        return str(candidate)
     if path == "freesansbold.ttf":  # pygame comes with this one
         return path
-    raise UsageError(f"cannot find the font: there is no {' or '.join(candidates)}; put it there, or fix the path")
+    raise UsageError(f"cannot find the font: there is no {' or '.join(map(str, candidates))}; fix the path")

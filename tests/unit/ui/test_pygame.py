@@ -122,7 +122,7 @@ def test_an_overlay_survives_a_restart_of_pygame(model):
         pygame.quit()
         pygame.display.init()
         window = pygame.display.set_mode((width, 480))
-        overlay._toolkit._measure.cache_clear()  # as if the text were new
+        overlay._toolkit.measure.cache_clear()  # as if the text were new
         overlay.filter()
         overlay.draw()
         assert window.get_at((width - 20, 10))[:3] == Theme().panel  # the badge
