@@ -25,7 +25,7 @@ def describe(cards):
 
 
 def window_id(view):
-    if hasattr(view._toolkit, "_window"):  # pyglet
+    if hasattr(view._toolkit, "_window") and sys.platform == "linux":  # pyglet
         return str(view._toolkit._window._window)
     return ""  # `get_wm_info` of pygame-ce 2.5.9 can crash under X11, so the test searches for the window
 
