@@ -30,11 +30,7 @@ NOISE = re.compile(rb"wine: Read access denied for device .*\n")
 _CONDA_FORGE = ("--yes", "--quiet", "--override-channels", "--channel", "conda-forge")
 
 # Wine 8 aborts a process that calls CopyFile2 or queries WMI. `shutil` and `platform` have fallbacks for both.
-_SITECUSTOMIZE = """\
-import _winapi, sys
-vars(_winapi).pop("CopyFile2", None)
-sys.modules["_wmi"] = None
-"""
+_SITECUSTOMIZE = 'import _winapi, sys; vars(_winapi).pop("CopyFile2", None); sys.modules["_wmi"] = None\n'
 
 _CLONE_NEWNET = 0x40000000
 _SIOCSIFFLAGS = 0x8914
@@ -150,6 +146,8 @@ class Windows:
         )
         self._patch_trio()
         (self._base / "Lib" / "sitecustomize.py").write_text(_SITECUSTOMIZE, encoding="ascii")
+        # The tests' own `sitecustomize` takes the place of that one in the processes that they start.
+        (self._packages / "wine.pth").write_text(_SITECUSTOMIZE, encoding="ascii")
 
     @contextmanager
     def running(self) -> Iterator[None]:
