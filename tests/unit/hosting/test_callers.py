@@ -62,10 +62,16 @@ def test_an_own_socket_with_the_same_port_does_not_vouch_for_another_user(is_acc
 
 
 @pytest.mark.parametrize("protocol", [socket.IPPROTO_TCP, socket.IPPROTO_UDP])
-@pytest.mark.parametrize(("pid", "expected"), [(BROWSER_PID, True), (STRANGER_PID, False)])
+@pytest.mark.parametrize(("pid", "expected"), [(BROWSER_PID, True), (STRANGER_PID, False)], ids=["same", "other"])
 def test_a_socket_that_is_not_in_the_table_is_found_by_psutil(is_accepted, protocol, pid, expected):
-    listed = [SimpleNamespace(laddr=SimpleNamespace(port=CALLER[1]), pid=pid)]
+    listed = [SimpleNamespace(laddr=SimpleNamespace(ip="0.0.0.0", port=CALLER[1]), pid=pid)]
     assert is_accepted([], lambda kind: listed, protocol) == expected
+
+
+def test_an_own_udp_socket_with_the_same_port_does_not_vouch_for_another_user(is_accepted):
+    owners = {"127.0.0.2": OWN_PID, CALLER[0]: STRANGER_PID}
+    listed = [SimpleNamespace(laddr=SimpleNamespace(ip=ip, port=CALLER[1]), pid=owners[ip]) for ip in owners]
+    assert not is_accepted([], lambda kind: listed, socket.IPPROTO_UDP)
 
 
 @pytest.mark.parametrize("error", [OSError, RuntimeError])
