@@ -58,11 +58,14 @@ class SavedRoom:
     saved_at: float
     """When the room was last open, as a Unix time."""
     has_ended: bool = False
-    """Whether a server script has ended the game, so that resuming it only shows the result."""
+    """Whether resuming only shows a result: a script has ended the game, or a match without a lobby is over."""
+    played_at: float | None = None
+    """When the room last had a host, if it has since been opened without finding one."""
 
     def was_interrupted(self) -> bool:
         """Return whether the room was played in the last 24 hours, has not ended, and is not open now."""
-        return time.time() - self.saved_at < RECENT_S and not self.has_ended and not is_locked(self.path)
+        is_recent = time.time() - (self.played_at or self.saved_at) < RECENT_S
+        return is_recent and not self.has_ended and not is_locked(self.path)
 
 
 @dataclass(frozen=True)
@@ -89,6 +92,15 @@ class Summary:
     """Whether the world may be older than `constants`, which failover 0.6.0 replaced whenever the room opened."""
     ending: str = ""
     """`RoomState.ending`, once it is committed. Without a host, the storage file does not show that."""
+    is_over: bool = False
+    """Whether the match is over, and no lobby holds its result for the next one."""
+    played_at: float | None = None
+    """See `SavedRoom`. The files' times cannot show this, because opening the room changes them."""
+
+    @property
+    def has_ended(self) -> bool:
+        """See `SavedRoom`."""
+        return bool(self.ending) or self.is_over
 
     @property
     def identifies_room(self) -> bool:
@@ -125,7 +137,7 @@ def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedR
     if given_up:
         return _given_up_rooms(game)
     return [
-        SavedRoom(path, summary.name, summary.players, summary.code, used_at, bool(summary.ending))
+        SavedRoom(path, summary.name, summary.players, summary.code, used_at, summary.has_ended, summary.played_at)
         for used_at, path, summary in all_rooms(game)
         if summary.version <= game.version and not _marker(path).exists()
     ]
@@ -179,7 +191,7 @@ def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[flo
     for path in _folder(game, root).glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
             if (summary := read_summary(path)) is not None:
-                rooms.append((_used_at(path), path, summary))
+                rooms.append((last_use(path), path, summary))
     return sorted(rooms, key=lambda room: room[:2], reverse=True)
 
 
@@ -200,6 +212,8 @@ def read_summary(path: Path) -> Summary | None:
             had_other_constants=bool(values.get("had_other_constants")),
             may_predate_constants=bool(values.get("may_predate_constants", values.get("had_other_constants"))),
             ending=str(values.get("ending", "")),
+            is_over=bool(values.get("is_over")),
+            played_at=float(values.get("played_at") or 0) or None,
         )
     return None
 
@@ -228,7 +242,7 @@ def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
         raise StorageFailed(f"cannot save games: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
     for path in folder.glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
-            unused_s = time.time() - _used_at(path)
+            unused_s = time.time() - last_use(path)
             if unused_s > (HIDDEN_S if path.with_suffix(".json").exists() else LISTED_S):
                 delete(path)
             elif unused_s > LISTED_S:
@@ -299,7 +313,8 @@ def _files(path: Path) -> list[Path]:
     return list(path.parent.glob(f"{path.stem}.*"))
 
 
-def _used_at(path: Path) -> float:
+def last_use(path: Path) -> float:
+    """Return when a room was last open. Raises OSError or ValueError if it has been deleted."""
     return max(file.stat().st_mtime for file in _files(path))
 
 

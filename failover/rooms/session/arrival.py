@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from contextlib import AsyncExitStack, suppress
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -187,6 +188,8 @@ class Arrival:
                 f"{self._game.version}. Update the game to resume it."
             )
         self._link.name = displayed_name(summary.name)
+        with suppress(OSError, ValueError):
+            summary = replace(summary, played_at=summary.played_at or saved.last_use(path))
         try:
             await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)

@@ -27,6 +27,7 @@ class SaveSlot:
         """What was last written. If that failed, the next `update` retries it."""
         self._link = link
         self._game_version = options.schema.game.version
+        self._has_lobby = options.schema.lobby is not None
         self._constants = options.schema.codec.constants_digest
         self._extension = options.extension
         self._is_deleted = False
@@ -44,9 +45,12 @@ class SaveSlot:
         summary = replace(summary, ending=self._link.connectivity.ending)
         if invitation.code:
             summary = replace(summary, code=invitation.code)
+        if self._link.connectivity.host is not None:
+            summary = replace(summary, played_at=None)
         if latest := self._link.publisher.latest:
             players = tuple(each.name for each in latest.room.players if not each.has_left)
-            summary = replace(summary, version=self._game_version, players=players)
+            is_over = latest.room.phase == "over" and not self._has_lobby
+            summary = replace(summary, version=self._game_version, players=players, is_over=is_over)
             # The next opening must read the world as this one does, even if the server never saves it again.
             if self._extension.is_from_peer():
                 summary = summary.with_constants(self._constants)
@@ -62,10 +66,11 @@ class SaveSlot:
         saved_inputs = None
         while True:
             latest = link.publisher.latest
-            players = latest.room.players if latest else None
+            room = (latest.room.players, latest.room.phase) if latest else None
+            status = link.connectivity.ending, link.connectivity.host is None
             is_from_peer = latest is None or self._extension.is_from_peer()
             link.publisher.reports_saves = not is_from_peer
-            inputs = link.invitation.code, link.invitation.ticket, players, link.connectivity.ending, is_from_peer
+            inputs = link.invitation.code, link.invitation.ticket, room, status, is_from_peer
             if inputs != saved_inputs:
                 saved_inputs = inputs
                 self.update()
