@@ -90,7 +90,7 @@ class PlayerChanged(_Rewordable):
     """The player's name."""
     seat: int | None
     """The player's seat, or None for a spectator."""
-    is_earlier: bool = field(default=False, compare=False, repr=False)
+    _is_earlier = False
     """Whether that player had already disconnected when this one opened the room."""
 
     def __str__(self) -> str:

@@ -333,6 +333,8 @@ class _HostedSchema(Schema):
     def reword(self, message: str) -> str:
         # The receiver does this, because a refusal can come from a host with an older library.
         message = re.sub(r"The room uses (version \d+) of the game", r"This game uses \1", message)
+        if "player named " in message:  # it quotes what the player has typed
+            return message
         return re.sub(r"\b([Tt]he|[Tt]his|saved|New|s) room\b", r"\1 game", message)
 
     def new_working_copy(self) -> WorkingCopy:

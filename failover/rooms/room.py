@@ -571,10 +571,10 @@ class Room(Generic[View, Lobby, Live]):
         self, screen: Callable[[list[RoomEvent], Prompt[Reply[None]] | None], None] | None
     ) -> None:
         """Let `failover.ui` show what `poll` says is printed. It gets those events, and the current prompt."""
-        connectivity = self._link.connectivity
-        self._link.notifier.screen = screen and (
-            lambda events: screen(events, connectivity.status.prompt(self._choose))
-        )
+        self._link.notifier.screen = screen and (lambda events: screen(events, self._latest_prompt()))
+
+    def _latest_prompt(self) -> Prompt[Reply[None]] | None:
+        return self.prompt if self.is_closed else self._link.connectivity.status.prompt(self._choose)
 
     def _choose(self, choice: Choice[Reply[None]]) -> Reply[None]:
         return self._spawn(choice.name, partial(self._link.connectivity.choose, choice))

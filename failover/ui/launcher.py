@@ -55,7 +55,7 @@ class Launcher:
     @property
     def is_listed(self) -> bool:
         """Whether the options include `listed=True`, so that the screen shows the games on the local network."""
-        return bool(self._options.get("listed"))
+        return bool(getattr(self, "_options", {}).get("listed"))  # a subclass may skip `__init__`
 
     def start_searching(self) -> Future[tuple[ListedGame, ...]]:
         """Search the local network in a thread, which takes a second."""

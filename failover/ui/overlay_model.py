@@ -137,7 +137,7 @@ class OverlayModel:
 
     def notify(self, text: str) -> None:
         """Queue a notice of the game's own."""
-        self._notices.append(re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+", " ", text))
+        self._notices.append(_as_one_line(text))
 
     def take_notices(self) -> list[str]:
         """Return the notices since the last call, such as "Ada crashed. Ben is now the host."."""
@@ -222,13 +222,15 @@ class OverlayModel:
 
     def _describe(self, event: object) -> str:
         match event:
-            case HostChanged(epoch=self._epoch) | PlayerChanged(is_earlier=True):  # these are not news
+            case HostChanged(epoch=self._epoch) | PlayerChanged(_is_earlier=True):  # these are not news
                 return ""
             case HostChanged():
                 self._epoch = event.epoch
                 return self._describe_migration(event)
             case HostMigrated():
                 return self._describe_migration(event)
+            case PlayerChanged() if self._is_shared(event.name):
+                return str(event)
             case PlayerChanged("disconnected", self._host_name | self._replaced_host_name):
                 self._host_departure = str(event)
                 return ""
@@ -237,12 +239,11 @@ class OverlayModel:
             case PlayerChanged(name=self._lost_host_name):
                 self._lost_host_name = ""
                 return "" if event.change == "disconnected" else str(event)
-            case MovesDiscarded():  # its own sentence names a file, which only a programmer can use
-                moves = {0: "Some moves were", 1: "1 move was"}.get(event.count, f"{event.count} moves were")
-                return f"You joined the game that continued without you. {moves} discarded."
-            case EventsMissed(is_link_slow=True):
-                return str(event)
-        return str(event) if isinstance(event, _SHOWN_AS_THEY_ARE) else ""
+        return describe_event(event)
+
+    def _is_shared(self, name: str) -> bool:
+        """Return whether several players have this name, so that it cannot identify the host."""
+        return sum(each.name == name for each in self._game.computers) > 1
 
     def _describe_migration(self, event: HostChanged | HostMigrated) -> str:
         self._follow_host(event.name)
@@ -251,7 +252,8 @@ class OverlayModel:
         departure = self._host_departure
         self._host_departure = ""
         own_name = self._game.player.name if isinstance(self._game, Room) else self._game.name
-        if event.cause == "founded" or not (previous or departure):  # the player knows no other host
+        knows_other_host = previous or departure or self._is_shared(event.name)
+        if event.cause == "founded" or not knows_other_host:
             return departure
         if event.cause not in _FAILURES:
             return f"{departure} {event}".strip()
@@ -259,6 +261,21 @@ class OverlayModel:
             return f"{event.name} is now the host."
         self._lost_host_name = "" if departure else previous
         return f"{_FAILURES[event.cause].format(previous)} {event.name} is now the host."
+
+
+def describe_event(event: object) -> str:
+    """Return the notice about an event that is not a migration, or "" if it has none."""
+    match event:
+        case MovesDiscarded():  # its own sentence names a file, which only a programmer can use
+            moves = {0: "Some moves were", 1: "1 move was"}.get(event.count, f"{event.count} moves were")
+            return f"You joined the game that continued without you. {moves} discarded."
+        case EventsMissed(is_link_slow=True):
+            return str(event)
+    return _as_one_line(str(event)) if isinstance(event, _SHOWN_AS_THEY_ARE) else ""
+
+
+def _as_one_line(text: str) -> str:
+    return re.sub(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+", " ", text)
 
 
 def describe_new_code(code: str) -> str:

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from concurrent.futures import Future
+from dataclasses import replace
 from datetime import datetime
 from typing import Literal
 
 from failover import BadSettings, FailoverError, ListedGame, Prompt, Unreachable, UsageError
 from failover.hosting import Hosting
-from failover.rooms import Reply, SavedRoom
+from failover.rooms import MoveRejected, Reply, SavedRoom
 from failover.rooms.codes import is_same_name
 from failover.ui.launcher import Launcher, OpenGame, Target, room_of
 
@@ -26,6 +28,8 @@ class StartModel:
         self._launcher = launcher
         self._opening: Future[OpenGame] | None = None
         self._last_error = ""
+        self._rejection = ""
+        """Why a choice of `prompt` has failed. The game's thread replaces it as a whole."""
         self.name: str = launcher.load_name()
         """The contents of the name field. It starts with the name that the player used last."""
         self.code: str = ""
@@ -57,7 +61,7 @@ class StartModel:
 
     @property
     def recent(self) -> SavedRoom | None:
-        """The item of `saved` to offer first, if any: the newest one of `name` that `was_interrupted`."""
+        """The item of `saved` to offer first, if any: the last one played under `name` that `was_interrupted`."""
         return next((each for each in self._interrupted if is_same_name(each.name, self.name)), None)
 
     def host(self) -> None:
@@ -94,6 +98,7 @@ class StartModel:
         self._opening = None
         self.progress = ""
         self.prompt = None
+        self._rejection = ""
         self.has_ended = False
         if opening is not None and not opening.cancel() and opening.exception() is None:
             opening.result().close()
@@ -119,9 +124,9 @@ class StartModel:
             return None
         prompt = game.prompt if self._launcher.has_server else None
         if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
-            self.prompt = prompt
+            self.prompt = replace(prompt, text=f"{prompt.text} {self._rejection}".strip())
             self.has_ended = isinstance(game, Hosting) and game.has_ended
-            room_of(game)._divert_printing(lambda events, prompt: None)
+            room_of(game)._divert_printing(self._on_unread)
             if room_of(game).is_closed:  # `Hosting.is_closed` would need a poll
                 self._fail(self.place, prompt.text)
             return None
@@ -152,9 +157,15 @@ class StartModel:
         when = datetime.fromtimestamp(saved.saved_at)
         return players, f"{'Ended ' if saved.has_ended else ''}{when:%b} {when.day}, {when:%H:%M}"
 
+    def _on_unread(self, events: Sequence[object], prompt: object) -> None:
+        for event in events:
+            if isinstance(event, MoveRejected):
+                self._rejection = str(event)
+
     def _list_saved(self) -> None:
         self.saved = self._launcher.list_saved()
         self._interrupted = [each for each in self.saved if each.was_interrupted()]
+        self._interrupted.sort(key=lambda each: each.played_at or each.saved_at, reverse=True)
 
     def _open(self, target: Target, place: Place, progress: str) -> None:
         self.cancel()

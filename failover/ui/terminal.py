@@ -70,25 +70,31 @@ def _ask_for_name(model: StartModel) -> None:
 
 
 def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Callable[[], None]]:
-    """Print the games other than the default, and return how to open each, by its number."""
-    games: list[tuple[str, Callable[[], None]]] = []
-    for saved in model.saved[:SAVED_MAX]:
-        games.append(("" if saved == default else _describe_saved(saved), partial(model.resume, saved)))
+    """Print the games other than the default, and return how to open each, by what the player must type."""
+    games: dict[str, Callable[[], None]] = {}
+    lines = []
+    for number, saved in enumerate(model.saved[:SAVED_MAX], 1):
+        games[str(number)] = partial(model.resume, saved)
+        if saved != default:
+            lines.append(f"  Type {number} to {_describe_saved(saved)}.")
     if model.is_listed:
         _write("Searching this network for games...")
         for _ in range(2):  # the first result may be as old as the previous question
             model.listed = None
             while model.poll() is None and model.listed is None:
                 time.sleep(POLL_S)
-        for game in model.listed or ():
-            games.append((f"join {game.title}, code {game.code}", partial(model.join_listed, game)))
-    for number, (text, _) in enumerate(games, 1):
-        if text:
-            _write(f"  Type {number} to {text}.")
+    for game in model.listed or ():
+        if sys.stdin.isatty():
+            games[str(len(games) + 1)] = partial(model.join_listed, game)
+            lines.append(f"  Type {len(games)} to join {game.title}, code {game.code}.")
+        else:  # a piped number must not lead into a stranger's game
+            lines.append(f"  Type {game.code} to join {game.title}.")
+    for line in lines:
+        _write(line)
     if model.is_listed:
         failure = "" if model.listed else f"{model.search_error or 'No game was found.'} "
         _write(f"  {failure}Type /search to search again.")
-    return {str(number): open_game for number, (_, open_game) in enumerate(games, 1)}
+    return games
 
 
 def _describe_saved(saved: SavedRoom) -> str:
@@ -102,7 +108,7 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
     if recent is not None:
         question = f"Press Enter to {_describe_saved(recent)}.\n"
         question += "Or enter a code to join a game, or /host to host one: "
-    answers = {"": model.resume_recent if recent else model.host, "/host": model.host, "host": model.host}
+    answers = {"": model.resume_recent if recent else model.host, "/host": model.host}
     model.code = "/search"
     while model.code.lower() == "/search":
         games = _list_games(model, recent)
@@ -211,10 +217,9 @@ class Overlay:
                 self._wake_reader()
 
     def _print_unread(self, events: Sequence[object], prompt: Prompt[Any] | None) -> None:
-        """Show a pause or a split to the player of a game that is blocked, and so cannot poll."""
+        """Show a pause, a split or a rejection to the player of a game that is blocked, and so cannot poll."""
         with self._lock:
-            resumed = self._transcript.follow_pause(events)
-            for text in [*resumed, *self._transcript.show_prompt(prompt, time.monotonic())]:
+            for text in self._transcript.update_blocked(prompt, events, time.monotonic()):
                 _write(text)
 
     def _wake_reader(self) -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 from failover import HostChanged, Prompt
 from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
-from failover.ui.overlay_model import OverlayState, PlayerRow, describe_new_code
+from failover.ui.overlay_model import OverlayState, PlayerRow, describe_event, describe_new_code
 
 HOLD_S = 0.5
 """How long a state must last. The states within a host migration or a reconnection are shorter."""
@@ -44,6 +44,10 @@ class Transcript:
         """The latest text of each part that is held back, and the time from which it may be printed."""
         self._is_paused = False
         self._has_printed_pause = False
+        self._has_printed_wait = False
+        """Whether a wait for the server was printed, and no line has ended it."""
+        self._early_notices: list[str] = []
+        """The notices that were printed while the game was blocked. Its next poll has them again."""
         self._remind_at = math.inf
 
     def next_update(self, now: float) -> float | None:
@@ -55,22 +59,33 @@ class Transcript:
     ) -> list[str]:
         """Return the lines that follow from a poll."""
         is_over = state.is_closed or state.has_ended
+        self._has_printed_wait &= not is_over
         lines = []
         invitation = "" if is_over else state.code or state.ticket
         if self._is_new("code", invitation) and describe_new_code(invitation) not in notices:
             lines.append(f"Code: {invitation}")
-        lines += self.follow_pause(events)
-        if not is_over:
-            lines += self._name_host(state.host_name, notices, events, now)
-        lines += notices
+        lines += self._follow_pause(events)
+        is_greeting = "host" not in self._printed
+        host = [] if is_over else self._name_host(state.host_name, notices, events, now)
+        notices = [each for each in notices if each not in self._early_notices]
+        if events:
+            self._early_notices.clear()
+        lines += [*host, *notices] if is_greeting else [*notices, *host]
         if not state.is_match_over:
             lines += [str(each) for each in events if each == PhaseChanged("playing")]
-        lines += self.show_prompt(state.prompt, now) if is_over else self.follow_prompt(state.prompt, now)
+        lines += self._show_prompt(state.prompt, now) if is_over else self.follow_prompt(state.prompt, now)
         if state.prompt is None or not state.prompt.is_urgent:
             lines += self._describe_lobby(state, now)
         return lines
 
-    def follow_pause(self, events: Sequence[object]) -> list[str]:
+    def update_blocked(self, prompt: Prompt[Any] | None, unread: Sequence[object], now: float) -> list[str]:
+        """Return the lines that cannot wait until a game that is blocked polls again."""
+        notices = list(filter(None, map(describe_event, unread)))
+        self._early_notices += notices
+        self._has_printed_wait = False  # this prompt knows nothing about the server
+        return [*self._follow_pause(unread), *notices, *self._show_prompt(prompt, now)]
+
+    def _follow_pause(self, events: Sequence[object]) -> list[str]:
         """Return a line if these events end a pause that was printed."""
         for event in events:
             if isinstance(event, Paused | Resumed):
@@ -82,20 +97,25 @@ class Transcript:
         return [str(Resumed())]
 
     def follow_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
-        """Call `show_prompt` once a prompt, or its absence, has lasted."""
+        """Return what a prompt, or its absence, adds to the previous one, once it has lasted."""
         has_lasted = self._has_lasted("prompt", _without_countdown(describe_prompt(prompt)), now)
-        return self.show_prompt(prompt, now) if has_lasted else []
+        return self._show_prompt(prompt, now) if has_lasted else []
 
-    def show_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
-        """Return what a prompt adds to the previous one."""
+    def _show_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
         before = self.prompt
         self.prompt = prompt
+        is_urgent = prompt is not None and prompt.is_urgent
+        lines = [str(Resumed())] if self._has_printed_wait and not is_urgent else []
+        self._has_printed_wait &= is_urgent and not self._is_paused
         if prompt is None:
-            return []
+            return lines
         self._has_printed_pause |= self._is_paused
         known = _sentences(_without_countdown(before.text)) if before else []
-        text = " ".join(each for each in _sentences(prompt.text) if _without_countdown(each) not in known)
-        lines = [text] if text else []
+        if news := [each for each in _sentences(prompt.text) if _without_countdown(each) not in known]:
+            lines.append(" ".join(news))
+            self._has_printed_wait = is_urgent and not prompt.choices and not self._is_paused
+        elif before is not None:
+            lines += _confirm_choice(before, prompt)
         if before is None or _describe_choices(before) != _describe_choices(prompt):
             lines += _describe_choices(prompt)
         if lines:
@@ -117,6 +137,7 @@ class Transcript:
         if name in ("", named):
             return []
         self._printed["host"] = name
+        self._has_printed_wait = False
         sentences = [] if f"{name} is now the host" in " ".join(notices) else [f"{name} is the host."]
         if not named:
             sentences.append("Type /help for the commands.")
@@ -153,8 +174,18 @@ def _describe_choices(prompt: Prompt[Any]) -> list[str]:
     return [f"  Type /{each.name}: {each}" for each in prompt.choices]
 
 
+def _confirm_choice(before: Prompt[Any], after: Prompt[Any]) -> list[str]:
+    """These choices leave the prompt in place."""
+    if before.find("keep") and not after.is_urgent:
+        return ["You kept this game."]
+    if before.find("wait") and after.seconds_left is None:
+        return ["The countdown has stopped."]
+    return []
+
+
 def _sentences(text: str) -> list[str]:
-    return re.split(r"(?<=\.) ", text)
+    """A period ends a sentence only after a long word or a unit, because names like "Dr. Who" have one too."""
+    return re.split(r"(?:(?<=[a-z]{4}\.)|(?<= s\.)) ", text)
 
 
 def _without_countdown(text: str) -> str:

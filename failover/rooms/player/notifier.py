@@ -34,7 +34,7 @@ class Notifier:
         self.announced = Signal()
         """Notified by `announce` and by `close`."""
         self.screen: Callable[[list[RoomEvent]], None] | None = None
-        """Receives the announcements that would otherwise be printed. It must not block."""
+        """Gets the unread announcements, rejections and `RoomClosed`, in place of printing. It must not block."""
         self._announcements: deque[tuple[int, RoomEvent]] = deque(maxlen=ANNOUNCEMENTS_MAX)
         """The latest events of `announce`, each with the value of `polls` before it was queued."""
         self._events: deque[RoomEvent] = deque(maxlen=EVENTS_MAX)
@@ -63,7 +63,7 @@ class Notifier:
 
     def reject(self, name: str, reply: Reply[Any], error: Exception) -> None:
         """Report a failed call, both as an event and through its reply."""
-        self.queue(MoveRejected(name, str(error)))
+        self._queue_for_screen(MoveRejected(name, str(error)))
         reply.set_exception(error)
         self.wake_reader()
 
@@ -74,6 +74,11 @@ class Notifier:
             self._waiter = None
         if waiter is not None:
             waiter.set_result(None)
+
+    def _queue_for_screen(self, event: RoomEvent) -> None:
+        if self.screen is not None:
+            self._announcements.append((self.polls, event))
+        self.queue(event)
 
     # --- the member's trio loop ---
 
@@ -94,9 +99,8 @@ class Notifier:
 
     def take_announcements(self) -> list[RoomEvent]:
         """Return the announcements since the last call that the program has not read. It can still read them."""
-        unread = [event for polls, event in self._announcements if polls == self.polls]
-        self._announcements.clear()
-        return unread
+        taken = [self._announcements.popleft() for _ in range(len(self._announcements))]
+        return [event for polls, event in taken if polls == self.polls]
 
     async def wait_until(self, condition: Callable[[], object]) -> None:
         """Wait until `condition` is true or the room is closed."""
@@ -108,6 +112,6 @@ class Notifier:
         if not self.is_closed:
             event = RoomClosed(reason)
             self.closed_from_outside = None if is_requested else event
-            self.queue(event)  # first, so that a reader that sees `is_closed` gets the event
+            self._queue_for_screen(event)  # first, so that a reader that sees `is_closed` gets the event
             self.is_closed = True
             self.announced.notify()

@@ -44,7 +44,9 @@ def events_between(
 def _player_changed(
     change: str, player: Player, receiver: Player | None, verb: str = "", *, is_earlier: bool = False
 ) -> PlayerChanged:
-    event = PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat, is_earlier)
+    event = PlayerChanged(change, player.name, None if player.seat == NO_SEAT else player.seat)
+    if is_earlier:
+        object.__setattr__(event, "_is_earlier", True)
     is_namesake = receiver is not None and receiver.name.casefold() == player.name.casefold()
     subject = f"Another player named {player.name}" if is_namesake else player.name
     return event._reword(f"{subject} {verb or change}.")

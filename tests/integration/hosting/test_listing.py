@@ -68,6 +68,10 @@ async def test_refusals_and_a_kick_speak_of_a_game(arena):
         await arena.open("Ben", code)
     with pytest.raises(InvalidMove):
         await ben.hosting.kick("Ada")
+    with pytest.raises(InvalidMove):
+        await ada.hosting.kick("the room")
+    (rejection,) = await until(lambda: ada.seen(MoveRejected))
+    assert str(rejection) == "There is no other player named 'the room'."
     await ada.hosting.kick("Ben")
     await until(lambda: ben.hosting.is_closed)
     events = ben.seen(MoveRejected, RoomClosed)

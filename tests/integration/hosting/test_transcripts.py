@@ -8,6 +8,7 @@ import trio
 from failover.hosting import Hosting, open_hosting
 from failover.rooms import open_room
 from failover.ui import OverlayModel
+from failover.ui.launcher import room_of
 from failover.ui.transcript import REMINDER_S, Transcript
 from tests.integration.hosting.support.programs import GAME_ID, Program
 from tests.support.waiting import until
@@ -30,7 +31,9 @@ class Terminal:
         self._program = Program(laptop)
         self._program.start_server = self._start_server
         self._print(())
+        self.is_blocked = False
         self.game.add_listener(self._print)
+        room_of(self.game)._divert_printing(self._print_unread)
 
     def read(self):
         """Return the lines since the last call, without the codes."""
@@ -40,12 +43,20 @@ class Terminal:
 
     async def run(self):
         while not self.laptop.closing.is_set():
-            (self._program if isinstance(self.game, Hosting) else self.game).poll()
+            if not self.is_blocked:
+                (self._program if isinstance(self.game, Hosting) else self.game).poll()
             await trio.sleep(0.05)
+
+    async def choose(self, name):
+        choice = await until(lambda: self._transcript.prompt and self._transcript.prompt.find(name))
+        choice.choose()
 
     def _start_server(self):
         self._program.load()
         self._program.save("world")
+
+    def _print_unread(self, events, prompt):
+        self._lines += self._transcript.update_blocked(prompt, events, trio.current_time())
 
     def _print(self, events):
         notices = self._model.take_notices()
@@ -153,5 +164,39 @@ async def test_a_split_is_mentioned_again_until_the_player_answers(start, kind):
         "  Type /keep: Keep this game",
         "  Type /rejoin: Join the other game",
         "Please answer /keep or /rejoin; see /help",
+        "You kept this game",
         "  Type /rejoin: Join the other game",
     ]
+
+
+async def test_a_blocked_game_shows_what_a_rejoin_has_cost_and_does_not_repeat_it(start, kind):
+    ada, _, cyn = await gather(start, kind)
+    cyn.laptop.turn_wifi_off()
+    await cyn.choose("alone")
+    await trio.sleep(5)
+    for each in (ada, cyn):
+        await (each.game.send(Diary.write, "move") if kind == "room" else each._program.save(each.game.name))
+    cyn.is_blocked = True
+    cyn.laptop.turn_wifi_on()
+    await cyn.choose("rejoin")
+    await trio.sleep(20)
+    assert sum("discarded" in each for each in cyn.read()) == 1
+    cyn.is_blocked = False
+    await trio.sleep(5)
+    assert cyn.read() == ["Ada reconnected.", "Ben reconnected.", "Ada is the host."]
+
+
+async def test_a_blocked_game_shows_a_rejection_and_a_kick_once(start, kind):
+    ada, ben, _ = await gather(start, kind)
+    ben.read()
+    ben.is_blocked = True
+    await trio.sleep(3)
+    ben.game.kick("Ada")
+    await trio.sleep(1)
+    await ada.game.kick("Ben")
+    await trio.sleep(5)
+    noun = "room" if kind == "room" else "game"
+    assert ben.read() == [f"Only the {noun}'s owner can do that.", f"You were removed from the {noun}."]
+    ben.is_blocked = False
+    await trio.sleep(1)
+    assert ben.read() == []

@@ -29,6 +29,22 @@ async def test_a_crash_is_one_notice_and_the_game_still_gets_its_events(party):
     assert notes(model)["Ada"] == ("Disconnected",)
 
 
+async def test_a_migration_between_namesakes_is_announced(party, tmp_path, monkeypatch):
+    ada = await party.open(Diary, "Ada", fitness=lambda: 140)
+    ben = await party.open(Diary, "Ben", ada.room.code, fitness=lambda: 60)
+    monkeypatch.setenv("FAILOVER_ROOMS", str(tmp_path / "another computer"))
+    namesake = await party.open(Diary, "Ada", ada.room.code, fitness=lambda: 140)
+    await ada.room.start()
+    await trio.sleep(5)
+    ben.seen()
+    model = OverlayModel(ben.room)
+    assert ada.room.is_host
+    await ada.crash()
+    await ben.until(lambda room: not room.players[0].is_connected)
+    assert namesake.room.is_host
+    assert model.take_notices() == ["Ada is now the host.", "Ada disconnected."]
+
+
 async def test_the_right_player_is_named_after_a_rejoin_has_changed_the_host(party):
     ada, ben, cyn, dev = await party.match(names=("Ada", "Ben", "Cyn", "Dev"))
     model = OverlayModel(dev.room)

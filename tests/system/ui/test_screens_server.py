@@ -38,9 +38,9 @@ def test_a_player_who_continues_first_answers_the_pause_before_the_client_connec
             ben.process.next_line("Survives: True")
             ben.lose_power()
     with start("Ada") as ada:
-        ada.click("Ada with Ben")
+        ada.click("Continue with Ben")
         ada.shows("waiting for Ben")
         ada.click("Back")
-        ada.click("Ada with Ben")
+        ada.click("Continue with Ben")
         ada.click("Continue alone")
         ada.process.expect("Gold: 2")

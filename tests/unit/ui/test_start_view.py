@@ -11,8 +11,8 @@ import pytest
 
 from failover import BadTicket, Choice, ListedGame, Prompt, StorageCorrupt, Unreachable, UsageError
 from failover.hosting import Hosting
-from failover.rooms import SavedRoom
-from failover.ui import StartModel, Theme
+from failover.rooms import MoveRejected, SavedRoom
+from failover.ui import Launcher, StartModel, Theme
 from failover.ui.start_view import StartView
 from tests.unit.ui.support.windows import FakeToolkit, center_of, check_fits, click, text_of
 
@@ -27,9 +27,8 @@ class Window:
 
     def __init__(self, name="", saved=(), *, age_s=2 * DAY_S, is_listed=False):
         self.name = name
-        self.saved = [
-            SavedRoom(Path(each), "Ada", ("Ben", "Ada", each), "", time.time() - age_s) for each in saved
-        ]
+        saved_at = time.time() - age_s
+        self.saved = [SavedRoom(Path(each), "Ada", ("Ben", "Ada", each), "", saved_at) for each in saved]
         self.is_listed = is_listed
         self.requests = []
         self.toolkit = FakeToolkit()
@@ -171,6 +170,20 @@ def test_a_game_with_a_server_script_waits_for_its_server_with_the_prompt(answer
     assert game.close.called == (answer == "back")
 
 
+def test_a_choice_that_fails_during_the_wait_for_a_server_is_explained():
+    window = Window(saved=["Cyn"])
+    window.has_server = True
+    game = Mock(Hosting, _room=Mock(is_closed=False), has_ended=False)
+    game.prompt = Prompt("Waiting for Ben.", (), None, is_urgent=True)
+    window.click("saved 0")
+    window.opening.set_result(game)
+    window.draw()
+    (screen,) = game._room._divert_printing.call_args.args
+    screen([MoveRejected("alone", "The disk is full.")], None)
+    window.draw()
+    assert text_of(window.view) == "Bids Waiting for Ben. The disk is full. Back"
+
+
 def test_a_kick_during_the_wait_for_a_server_ends_the_wait():
     window = Window(saved=["Cyn"])
     window.has_server = True
@@ -212,6 +225,20 @@ def test_a_returning_player_continues_with_enter():
     assert window.requests == [("ada", window.saved[0])]
     window.fail(StorageCorrupt("the saved game is damaged"))
     assert "Ben, Cyn The saved game is damaged. Host a game" in labels(window)
+
+
+def test_a_game_that_was_opened_later_but_played_earlier_does_not_lead():
+    window = Window("Ada", saved=["Cyn", "Dev"], age_s=60)
+    window.saved[0] = replace(window.saved[0], saved_at=time.time(), played_at=time.time() - 3600)
+    assert StartModel(window).recent == window.saved[1]
+
+
+def test_a_launcher_of_the_game_may_omit_the_initializer():
+    class OwnLauncher(Launcher):
+        def __init__(self):
+            pass
+
+    assert not OwnLauncher().is_listed
 
 
 def labels(window):

@@ -2,7 +2,9 @@
 
 from dataclasses import replace
 
-from failover import Prompt
+import pytest
+
+from failover import Choice, Prompt
 from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
 from failover.ui import OverlayState
 from failover.ui.transcript import HOLD_S, Transcript
@@ -71,3 +73,34 @@ def test_the_lobby_after_a_match_leaves_the_game_time_to_print_the_result():
     over = {"is_match_over": True, "lobby_text": "Waiting."}
     assert terminal.poll(PhaseChanged("playing"), PhaseChanged("over"), **over) == []
     assert terminal.poll(after_s=HOLD_S, **over)[0].startswith("In the lobby")
+
+
+def test_a_name_with_a_period_is_not_taken_for_the_end_of_a_sentence():
+    terminal = Terminal()
+    for names in (("Dr. Who",), ("Dr. Who", "Mrs. Peel"), ("Dr. Who", "Mrs. Peel", "J. R.")):
+        text = str(Paused(names))
+        assert [*terminal.poll(text=text), *terminal.poll(text=text, after_s=HOLD_S)] == [text]
+
+
+@pytest.mark.parametrize(
+    ("changes", "expected"),
+    [
+        ({}, ["The game has resumed."]),
+        ({"host_name": "Ben"}, ["Ben is the host."]),
+        ({"is_closed": True}, []),
+    ],
+)
+def test_a_wait_for_the_server_is_ended_by_one_line(changes, expected):
+    terminal = Terminal()
+    for _ in range(2):
+        terminal.poll(text="Waiting for the server on Ada's computer.", after_s=HOLD_S)
+    lines = terminal.poll(HostMigrated(changes.get("host_name", "Ada")), **changes)
+    assert [*lines, *terminal.poll(after_s=HOLD_S, **changes)] == expected
+
+
+def test_the_choice_to_wait_is_confirmed():
+    transcript = Transcript()
+    wait = Choice("wait", "Keep waiting", "", 0, print)
+    transcript.update_blocked(Prompt(f"{PAUSE} Play continues within 9 s.", (wait,), 9, is_urgent=True), (), 0)
+    stopped = Prompt(str(PAUSE), (), None, is_urgent=True)
+    assert transcript.update_blocked(stopped, (), 1) == ["The countdown has stopped."]

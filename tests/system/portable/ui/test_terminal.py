@@ -8,6 +8,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from failover import ListedGame
 from failover.ui import terminal
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
@@ -69,6 +70,14 @@ def test_a_match_is_continued_after_a_crash():
     assert "nothing to host one: Starting the game" in output  # a piped empty line never continues a game
 
 
+@pytest.mark.parametrize(("is_interactive", "answer"), [(True, "1"), (False, "K7QF-3MDA")])
+def test_a_listed_game_has_a_number_only_in_an_interactive_terminal(monkeypatch, capsys, is_interactive, answer):
+    monkeypatch.setattr(sys, "stdin", Mock(isatty=lambda: is_interactive))
+    model = Mock(saved=[], is_listed=False, listed=[ListedGame("Eve's game", "K7QF-3MDA", "")])
+    assert list(terminal._list_games(model, None)) == (["1"] if is_interactive else [])
+    assert f"Type {answer} to join Eve's game" in capsys.readouterr().out
+
+
 def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeypatch, capsys):
     class StdInputFile(io.StringIO):
         __module__ = "idlelib.run"
@@ -87,6 +96,6 @@ def test_ctrl_c_goes_back_although_windows_also_ends_the_read(monkeypatch):
     monkeypatch.setattr(terminal, "_keyboard", terminal._Keyboard())
     terminal._keyboard.send_lines_to(lambda line: None)
     monkeypatch.setattr(terminal._keyboard, "ask", Mock(return_value=""))
-    model = Mock(saved=[], is_listed=False, poll=Mock(side_effect=KeyboardInterrupt))
+    model = Mock(saved=[], is_listed=False, listed=None, poll=Mock(side_effect=KeyboardInterrupt))
     assert terminal._ask_for_game(model) is None
     assert terminal._Keyboard.ask(terminal._keyboard, "Enter a code: ") == "1"
