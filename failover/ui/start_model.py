@@ -163,7 +163,9 @@ class StartModel:
                 self._rejection = str(event)
 
     def _list_saved(self) -> None:
-        self.saved = self._launcher.list_saved()
+        """Keep the order of the previous list, so that a canceled attempt does not change the games' numbers."""
+        places = {each.path: place for place, each in enumerate(self.saved)}
+        self.saved = sorted(self._launcher.list_saved(), key=lambda each: places.get(each.path, -1))
         self._interrupted = [each for each in self.saved if each.was_interrupted()]
         self._interrupted.sort(key=lambda each: each.played_at or each.saved_at, reverse=True)
 

@@ -233,6 +233,15 @@ def test_a_game_that_was_opened_later_but_played_earlier_does_not_lead():
     assert StartModel(window).recent == window.saved[1]
 
 
+def test_an_attempt_does_not_reorder_the_saved_games():
+    window = Window("Ada", saved=["Cyn", "Dev"])
+    before = window.saved
+    window.click("saved 1")
+    window.saved = before[::-1]
+    window.fail(Unreachable("no reply"))
+    assert window.model.saved == before
+
+
 def test_a_launcher_of_the_game_may_omit_the_initializer():
     class OwnLauncher(Launcher):
         def __init__(self):
