@@ -68,6 +68,7 @@ def test_an_outdated_script_is_noticed_once_the_world_needs_the_new_one(game, tm
     ada.expect("prompt: Ben's computer cannot take over .* cannot load the world.*Sword")
     assert outlook(ada)[:2] == (False, "")
     cyn = game.start("Cyn", server=current)
+    wait_until_hosting(ada, ben, cyn)  # a crash during Cyn's promotion would pause the game
     wait_for(lambda: outlook(ada)[:2] == (True, "Cyn"))
     ada.kill()
     assert cyn.ask("helmet") == ["shield", "sword", "helmet"]
