@@ -15,6 +15,9 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.stream.receiver import SLOW_S, StateReceiver
 
 SILENT_S = 0.6
+OUTAGE_S = 2.0
+RECOVERY_S = 3.0
+"""After an outage, a computer can receive before it can send. ARP tries once a second, and fails after three."""
 STEADY_S = 2.0
 """A snapshot that arrives sooner than this after an outage or a failing disk is no sign of a slow link."""
 BEHIND_S = 2.0
@@ -30,6 +33,7 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
     snapshots = internals.snapshots_received
     polled_at = disturbed_at = complete_at = trio.current_time()
     lagged_at = -math.inf
+    outage_at = -math.inf
     disk_stalled_at = -math.inf
     changes = internals.changed.count
     busy_at = polled_at
@@ -40,7 +44,10 @@ async def report_lag(member: Member[RoomView], notifier: Notifier, stream: State
         now = trio.current_time()
         log = internals.log_status()
         was_frozen = now - polled_at > POLL_S + SILENT_S
-        if was_frozen or internals.host_silent_s() > SILENT_S or internals.is_disk_stalled:
+        silent_s = internals.host_silent_s()
+        if silent_s > OUTAGE_S:
+            outage_at = now
+        if was_frozen or silent_s > SILENT_S or now - outage_at < RECOVERY_S or internals.is_disk_stalled:
             disturbed_at = complete_at = now
         if log.last_index >= log.leader_commit_index:
             complete_at = now

@@ -12,7 +12,7 @@ from failover import BecomeHost, HostChanged, NotHost, StopHost
 from failover.hosting.role import SLOW_SAVES
 from failover.rooms import EventsMissed, Paused
 from tests.integration.hosting.support.programs import host_among
-from tests.integration.rooms.support.links import limit_download
+from tests.integration.rooms.support.links import limit_download, limit_upload
 from tests.support.waiting import until
 
 
@@ -22,6 +22,23 @@ def noise(size, seed=0):
 
 def slow_link_to(computer):
     return f"The game is paused: {computer} is still receiving the game over a slow connection."
+
+
+async def test_catching_up_after_an_outage_is_not_blamed_on_a_slow_link(arena):
+    ada, ben, cyn = await arena.gather(3)
+    uplink = limit_upload(arena.party, ada.laptop, 100)
+    ada.laptop.turn_wifi_off()
+    host = await host_among(ben, cyn)
+    for frame in range(100):
+        await host.save(frame)
+        await trio.sleep(0.1)
+        if frame == 30:  # the computer receives before it can send, as while it repeats an ARP request
+            uplink.put = lambda data, address: None
+            ada.laptop.turn_wifi_on()
+        elif frame == 55:
+            del uplink.put
+    assert ada.hosting.host_name == host.hosting.name
+    assert ada.seen(EventsMissed) == []
 
 
 async def test_a_slow_player_skips_ahead_and_does_not_hold_up_the_next_server(arena):
