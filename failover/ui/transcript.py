@@ -25,6 +25,7 @@ HINTS = {
     "bot": "Type /bot to add a bot.",
     "start": "Type /start to start now.",
 }
+_ABBREVIATION = re.compile(r"\b[A-Z][a-z]{0,3}\.$")
 
 
 class Transcript:
@@ -184,8 +185,14 @@ def _confirm_choice(before: Prompt[Any], after: Prompt[Any]) -> list[str]:
 
 
 def _sentences(text: str) -> list[str]:
-    """A period ends a sentence only after a long word or a unit, because names like "Dr. Who" have one too."""
-    return re.split(r"(?:(?<=[a-z]{4}\.)|(?<= s\.)) ", text)
+    """Split a text at its periods, except within a name such as "Dr. Who" or "j. doe"."""
+    sentences: list[str] = []
+    for part in re.split(r"(?<=\.) (?![a-z])", text):
+        if sentences and _ABBREVIATION.search(sentences[-1]):
+            sentences[-1] += f" {part}"
+        else:
+            sentences.append(part)
+    return sentences
 
 
 def _without_countdown(text: str) -> str:

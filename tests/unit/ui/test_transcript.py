@@ -104,3 +104,12 @@ def test_the_choice_to_wait_is_confirmed():
     transcript.update_blocked(Prompt(f"{PAUSE} Play continues within 9 s.", (wait,), 9, is_urgent=True), (), 0)
     stopped = Prompt(str(PAUSE), (), None, is_urgent=True)
     assert transcript.update_blocked(stopped, (), 1) == ["The countdown has stopped."]
+
+
+@pytest.mark.parametrize("cause", ["KeyError: 7 (server.py, line 5)", "it exited with status 1", "it is out"])
+def test_a_failure_is_not_repeated_when_a_wait_joins_it_or_leaves_it(cause):
+    transcript = Transcript()
+    failure = f"The server has stopped: {cause}."
+    wait = "Waiting for the server on Ben's computer."
+    prompts = [Prompt(text, (), None, is_urgent=True) for text in (failure, f"{failure} {wait}", failure)]
+    assert [transcript.update_blocked(each, (), 0) for each in prompts] == [[failure], [wait], []]
