@@ -72,11 +72,10 @@ def _ask_for_name(model: StartModel) -> None:
 def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Callable[[], None]]:
     """Print the games other than the default, and return how to open each, by what the player must type."""
     games: dict[str, Callable[[], None]] = {}
-    lines = []
     for number, saved in enumerate(model.saved[:SAVED_MAX], 1):
         games[str(number)] = partial(model.resume, saved)
         if saved != default:
-            lines.append(f"  Type {number} to {_describe_saved(saved)}.")
+            _write(f"  Type {number} to {_describe_saved(saved)}.")
     if model.is_listed:
         _write("Searching this network for games...")
         for _ in range(2):  # the first result may be as old as the previous question
@@ -86,11 +85,9 @@ def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Calla
     for game in model.listed or ():
         if sys.stdin.isatty():
             games[str(len(games) + 1)] = partial(model.join_listed, game)
-            lines.append(f"  Type {len(games)} to join {game.title}, code {game.code}.")
+            _write(f"  Type {len(games)} to join {game.title}, code {game.code}.")
         else:  # a piped number must not lead into a stranger's game
-            lines.append(f"  Type {game.code} to join {game.title}.")
-    for line in lines:
-        _write(line)
+            _write(f"  Type {game.code} to join {game.title}.")
     if model.is_listed:
         failure = "" if model.listed else f"{model.search_error or 'No game was found.'} "
         _write(f"  {failure}Type /search to search again.")

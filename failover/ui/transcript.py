@@ -60,7 +60,8 @@ class Transcript:
     ) -> list[str]:
         """Return the lines that follow from a poll."""
         is_over = state.is_closed or state.has_ended
-        self._has_printed_wait &= not is_over
+        if is_over:
+            self._has_printed_wait = False
         lines = []
         invitation = "" if is_over else state.code or state.ticket
         if self._is_new("code", invitation) and describe_new_code(invitation) not in notices:
@@ -107,7 +108,8 @@ class Transcript:
         self.prompt = prompt
         is_urgent = prompt is not None and prompt.is_urgent
         lines = [str(Resumed())] if self._has_printed_wait and not is_urgent else []
-        self._has_printed_wait &= is_urgent and not self._is_paused
+        if self._is_paused or not is_urgent:
+            self._has_printed_wait = False
         if prompt is None:
             return lines
         self._has_printed_pause |= self._is_paused
@@ -176,7 +178,7 @@ def _describe_choices(prompt: Prompt[Any]) -> list[str]:
 
 
 def _confirm_choice(before: Prompt[Any], after: Prompt[Any]) -> list[str]:
-    """These choices leave the prompt in place."""
+    """Return the answer to a choice that leaves the prompt in place, and so would seem to have had no effect."""
     if before.find("keep") and not after.is_urgent:
         return ["You kept this game."]
     if before.find("wait") and after.seconds_left is None:

@@ -80,7 +80,7 @@ def _is_own_on_windows(caller: Endpoint, called: Endpoint, protocol: int) -> boo
         with suppress(OSError, RuntimeError, psutil.Error):
             connections = psutil.net_connections("tcp" if protocol == socket.IPPROTO_TCP else "udp")
             on_port = [each for each in connections if each.laddr and each.laddr.port == caller[1]]
-            # Two users can bind one port on different addresses. Only without an exact match is it a wildcard's.
+            # Two users can bind one port on different addresses. An exact match outranks a wildcard.
             exact = [each for each in on_port if each.laddr and each.laddr.ip == caller[0]]
             pids = {each.pid or 0 for each in exact or on_port}
     pids.discard(0)  # the socket has been closed

@@ -16,6 +16,7 @@ from failover.rooms.stream.receiver import SLOW_S, StateReceiver
 
 SILENT_S = 0.6
 OUTAGE_S = 2.0
+"""A longer silence from the host is an outage, which `RECOVERY_S` follows."""
 RECOVERY_S = 3.0
 """After an outage, a computer can receive before it can send. ARP tries once a second, and fails after three."""
 STEADY_S = 2.0
