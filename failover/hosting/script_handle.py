@@ -9,6 +9,8 @@ from failover import Epoch, HostChanged, Prompt, UsageError, fingerprint
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.role import HostRole, Notice
+from failover.hosting.script.client import LaunchedClient
+from failover.hosting.script.client_command import ClientCommand
 from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.world import Keeper
 from failover.node.member_internals import MemberInternals
@@ -23,6 +25,12 @@ class ScriptHosting(Hosting):
         self._supervisor = supervisor
         self._final_text = ""
         """The text of the end, once `poll` has returned it. The room is still open then."""
+        self._launched: LaunchedClient | None = None
+
+    def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
+        """Run the client of `launch`. Its offer then appears as the prompt, unless the game has an urgent one."""
+        self._launched = self._supervisor.launch_client(command, reconnects=reconnects)
+        return self._launched
 
     @property
     def address(self) -> tuple[str, int]:
@@ -40,7 +48,8 @@ class ScriptHosting(Hosting):
         prompt = super().prompt
         text = self._final_text or self._supervisor.ending.text
         if not text:
-            return prompt
+            offer = self._launched.offer if self._launched else None
+            return prompt if prompt is not None and prompt.is_urgent else offer or prompt
         if prompt is not None and self._supervisor.ending.may_rejoin and not self.is_closed:
             return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
         return Prompt(text, (), seconds_left=None, is_urgent=True)

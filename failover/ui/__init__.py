@@ -2,13 +2,14 @@
 
     from failover.ui.pygame import Overlay, start_screen  # or failover.ui.pyglet, or failover.ui.terminal
 
-This module has the `Theme`, and the models from which you can draw screens of your own. Each module imports only
-those listed above it:
+This module has `launch`, which shows them beside a client in any toolkit, the `Theme`, and the models from which
+you can draw screens of your own. Each module imports only those listed above it:
 
     launcher.py         opens games in the background, and remembers the player's name
     start_model.py      what a start screen shows
     overlay_model.py    what an overlay shows
     transcript.py       which lines a terminal prints
+    shared_input.py     reads the standard input only while no child process needs it
     terminal.py         the front end for a terminal
     theme.py            colors and fonts
     layout.py           arranges boxes, text and buttons on cards
@@ -18,11 +19,15 @@ those listed above it:
     pygame.py           draws the cards and translates the input for pygame
     pyglet_keyboard.py  names pyglet's keys, and repairs its text input
     pyglet.py           draws the cards and translates the input for pyglet and arcade
+    launch_terminal.py  the screens of `launch` in a terminal
+    launch_window.py    the screens of `launch` in a window of either toolkit
+    launching.py        `launch`
 """
 
 from failover.ui.launcher import Launcher
+from failover.ui.launching import launch
 from failover.ui.overlay_model import LobbyAction, OverlayModel, OverlayState, PlayerRow
 from failover.ui.start_model import StartModel
 from failover.ui.theme import Theme
 
-__all__ = ["Launcher", "LobbyAction", "OverlayModel", "OverlayState", "PlayerRow", "StartModel", "Theme"]
+__all__ = ["Launcher", "LobbyAction", "OverlayModel", "OverlayState", "PlayerRow", "StartModel", "Theme", "launch"]

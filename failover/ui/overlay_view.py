@@ -69,6 +69,10 @@ class OverlayView(Screen):
         super().__init__(toolkit, theme)
         self.dialog: Card | None = None
         """The card that the player can use, if any."""
+        self.caption = ""
+        """In a window that shows no game: a sentence beneath the list of players, which then never closes."""
+        self.actions: tuple[Button, ...] = ()
+        """The buttons beneath the caption."""
         self._model = model
         self._corner = corner
         self._key = key
@@ -146,7 +150,7 @@ class OverlayView(Screen):
 
     def _refresh_state(self) -> None:
         before = self._state
-        state = self._model.state(with_players=self._is_open)
+        state = self._model.state(with_players=self._is_open or bool(self.caption))
         if state != before:  # `update` compares an unchanged object much faster
             self._state = state
         has_match_started = bool(before.lobby_text and not state.lobby_text)
@@ -210,7 +214,7 @@ class OverlayView(Screen):
             return self._centered(partial(self._prompt, state.prompt), size)
         if kicking is not None and kicking.kick is not None:
             return self._centered(partial(self._confirmation, kicking.name, kicking.kick), size)
-        if self._is_open or (state.lobby_text and not state.is_match_over):
+        if self._is_open or self.caption or (state.lobby_text and not state.is_match_over):
             return self._centered(self._players, size)
         if not state.lobby_text:
             return None
@@ -258,7 +262,7 @@ class OverlayView(Screen):
             heading = "The game has ended"
         elif self._state.is_closed:
             heading = "You are no longer in the game"
-        elif prompt.find("keep") or prompt.find("rejoin"):
+        elif any(map(prompt.find, ("keep", "rejoin", "reopen"))):
             heading = "Choose how to continue"
         else:
             heading = "Please wait"
@@ -317,6 +321,9 @@ class OverlayView(Screen):
         card.y += GAP / 2
         if state.lobby_text:
             self._append_lobby(card)
+        if self.caption:
+            card.append_paragraph(self.caption, style.theme.hint, SMALL_SIZE)
+            card.append_buttons(self.actions)
         invitations = {"code": state.code, "ticket": state.ticket}
         buttons = [
             Button(what, f"Copy {what}", partial(self._copy, text, what))

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import time
+import warnings
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import cache, lru_cache, partial
+from importlib import import_module
 from itertools import groupby
 from pathlib import Path
 from typing import Any, overload
@@ -19,7 +22,7 @@ from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
-from failover.ui.screen import Screen
+from failover.ui.screen import Screen, Size
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
 from failover.ui.theme import FONT_FAMILIES, Color, Theme
@@ -237,6 +240,54 @@ class Overlay:
         if event.type == pygame.TEXTINPUT:
             return view.is_holding_key
         return _handle_mouse(view, event)
+
+
+class LaunchWindow:
+    """The window of `launch`; see `launch_window.Window`."""
+
+    def __init__(self, title: str, size: Size, theme: Theme) -> None:
+        os.environ.setdefault("SDL_HINT_FORCE_RAISEWINDOW", "1")  # Windows would only flash the taskbar
+        pygame.display.init()
+        if pygame.display.get_driver().lower() in ("dummy", "offscreen", "kmsdrm"):
+            pygame.display.quit()
+            raise OSError("there is no desktop")
+        pygame.display.set_caption(title)
+        pygame.display.set_allow_screensaver(True)
+        pygame.display.set_mode(size)
+        self._title = title
+        self._theme = theme
+        self._overlay: Overlay
+        self._sdl_window: Any = None
+        """pygame can crash if this is garbage-collected before the window closes."""
+
+    def start_screen(self, game: str, **options: Any) -> Hosting:
+        """Show the start screen."""
+        return start_screen(game, title=self._title, theme=self._theme, **options)
+
+    def add_overlay(self, hosting: Hosting, caption: str) -> OverlayView:
+        """Show the overlay from now on."""
+        pygame.display.set_caption(caption)
+        self._overlay = Overlay(hosting, theme=self._theme)
+        return self._overlay._view
+
+    def show_frame(self) -> bool:
+        """Return False once the player has closed the window."""
+        events = self._overlay.filter()
+        _window().fill(self._theme.background)
+        self._overlay.draw()
+        pygame.display.flip()
+        return all(each.type != pygame.QUIT for each in events)
+
+    def raise_to_front(self) -> None:
+        """Use a module that pygame calls experimental, because `pygame.display` cannot do this."""
+        with suppress(ImportError, AttributeError, pygame.error), warnings.catch_warnings(action="ignore"):
+            self._sdl_window = self._sdl_window or import_module("pygame._sdl2.video").Window.from_display_module()
+            self._sdl_window.restore()
+            self._sdl_window.focus()
+
+    def close(self) -> None:
+        """Close the window."""
+        pygame.display.quit()
 
 
 def _handle_mouse(view: Screen, event: pygame.event.Event) -> bool:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache, lru_cache, partial
+from importlib import import_module
 from typing import Any, overload
 
 import pyglet
@@ -21,7 +22,7 @@ from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
 from failover.ui.pyglet_keyboard import MOTIONS, TextInput, key_name, release_shifted_tab
-from failover.ui.screen import Screen
+from failover.ui.screen import Screen, Size
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
 from failover.ui.theme import FONT_FAMILIES, Theme
@@ -112,11 +113,12 @@ def start_screen(
         pyglet.app.event_loop = games_loop
 
 
-def _open_window(title: str) -> Window:
-    window: Window = pyglet.window.Window(640, 480, title)
+def _open_window(title: str, size: Size = (640, 480)) -> Window:
+    width, height = size
+    window: Window = pyglet.window.Window(width, height, title)
     scale = window.screen.get_scale()
-    if scale > 1 and window.get_framebuffer_size() == (640, 480):  # `dpi_scaling` has not enlarged it
-        window.set_size(round(640 * scale), round(480 * scale))
+    if scale > 1 and window.get_framebuffer_size() == size:  # `dpi_scaling` has not enlarged it
+        window.set_size(round(width * scale), round(height * scale))
     return window
 
 
@@ -216,6 +218,66 @@ class Overlay:
             case "on_deactivate", _:
                 view.release_keys()
         return self._toolkit.handle_mouse(view, event, arguments)
+
+
+class LaunchWindow:
+    """The window of `launch`; see `launch_window.Window`."""
+
+    def __init__(self, title: str, size: Size, theme: Theme) -> None:
+        if not pyglet.version.startswith("2.1."):
+            raise ImportError(f"the screens need pyglet 2.1, got {pyglet.version}")
+        self._window = _open_window(title, size)
+        self._window.set_vsync(False)  # a covered window may otherwise wait for a frame that never comes
+        self._title = title
+        self._theme = theme
+        self._is_open = True
+
+    def start_screen(self, game: str, **options: Any) -> Hosting:
+        """Show the start screen."""
+        return start_screen(game, window=self._window, title=self._title, theme=self._theme, **options)
+
+    def add_overlay(self, hosting: Hosting, caption: str) -> OverlayView:
+        """Show the overlay from now on."""
+        self._window.set_caption(caption)
+        self._window.push_handlers(on_close=self._on_close, on_key_press=lambda *_: True)  # Esc would close it
+        red, green, blue = (each / 255 for each in self._theme.background)
+        gl.glClearColor(red, green, blue, 1)
+        return Overlay(hosting, self._window, theme=self._theme)._view
+
+    def show_frame(self) -> bool:
+        """Return False once the player has closed the window."""
+        self._window.dispatch_events()
+        self._window.clear()
+        self._window.flip()
+        return self._is_open
+
+    def raise_to_front(self) -> None:
+        """pyglet's `activate` neither restores a minimized window nor, on X11, raises it."""
+        window: Any = self._window
+        if sys.platform == "linux":
+            xlib = import_module("pyglet.libs.x11.xlib")
+            event = xlib.XEvent()
+            event.xclient.type = xlib.ClientMessage
+            event.xclient.window = window._window
+            event.xclient.message_type = xlib.XInternAtom(window._x_display, b"_NET_ACTIVE_WINDOW", False)
+            event.xclient.format = 32
+            xlib.XSendEvent(window._x_display, window._get_root(), False, xlib.SubstructureRedirectMask, event)
+            return
+        if sys.platform == "win32":  # a background program cannot take the focus, but it can come to the top
+            win32 = import_module("pyglet.window.win32")
+            names = win32.constants
+            win32._user32.ShowWindow(window._hwnd, names.SW_RESTORE)
+            for layer in (names.HWND_TOPMOST, names.HWND_NOTOPMOST):
+                win32._user32.SetWindowPos(window._hwnd, layer, 0, 0, 0, 0, names.SWP_NOMOVE | names.SWP_NOSIZE)
+        window.activate()
+
+    def close(self) -> None:
+        """Close the window."""
+        self._window.close()
+
+    def _on_close(self) -> bool:
+        self._is_open = False
+        return True
 
 
 class _Hook:

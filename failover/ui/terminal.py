@@ -18,6 +18,7 @@ from failover.hosting import Hosting
 from failover.rooms import GameTypes, Reply, Room, SavedRoom, is_tryout
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View, room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
+from failover.ui.shared_input import SharedInput
 from failover.ui.start_model import StartModel
 from failover.ui.transcript import HINTS, HOLD_S, Transcript, describe_prompt
 
@@ -164,6 +165,7 @@ class Overlay:
         self._lock = threading.RLock()
         """The polling thread, the keyboard's thread and timers all print, and all use the fields below."""
         self._transcript = Transcript(has_host_events=isinstance(game, Hosting))
+        self._transcript.has_keyboard = _keyboard.shared is None
         self._update_at: float | None = None
         self._lines: list[str] = []
         self._has_reader = False
@@ -306,6 +308,8 @@ class _Keyboard:
     """Reads the standard input. A read cannot be canceled, so one thread serves every overlay of the process."""
 
     def __init__(self) -> None:
+        self.shared: SharedInput | None = None
+        """Replaces `sys.stdin` if a child process will read it too."""
         self._receiver: Callable[[str | None], None] | None = None
         self._thread: threading.Thread
         self._has_ended = False
@@ -314,7 +318,8 @@ class _Keyboard:
         """Print a question, and wait for the answer. Raise EOFError at the end of the input."""
         if self._receiver is None:
             _write(question, end="")
-            line = self._read()
+            is_typed = sys.stdin is not None and sys.stdin.isatty()  # a terminal returns one line at a time
+            line = self._read(None if is_typed else self.shared)
         else:
             answers: queue.SimpleQueue[str | None] = queue.SimpleQueue()
             self.send_lines_to(answers.put)
@@ -349,16 +354,17 @@ class _Keyboard:
 
     def _run(self) -> None:
         while not self._has_ended:
-            line = self._read()
+            line = self._read(self.shared)
             self._has_ended = line is None
             assert self._receiver is not None
             self._receiver(line)
 
-    def _read(self) -> str | None:
+    def _read(self, shared: SharedInput | None) -> str | None:
         if isinstance(sys.stdin, io.TextIOWrapper) and sys.stdin.errors != "replace":
             with suppress(OSError):  # the program has already read from it
                 sys.stdin.reconfigure(errors="replace")
-        line = sys.stdin.readline() if sys.stdin else ""
+        source = shared or sys.stdin
+        line = source.readline() if source else ""
         return line.removeprefix("\ufeff").strip() if line else None
 
 

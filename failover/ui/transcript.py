@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
 from failover import HostChanged, Prompt
@@ -37,6 +38,8 @@ class Transcript:
     """
 
     def __init__(self, *, has_host_events: bool = True) -> None:
+        self.has_keyboard = True
+        """False if another program reads the keyboard except during an urgent prompt."""
         self.prompt: Prompt[Any] | None = None
         """The prompt that was printed. A command acts on this, and so never on a choice that was not shown."""
         self._has_host_events = has_host_events
@@ -104,9 +107,11 @@ class Transcript:
         return self._show_prompt(prompt, now) if has_lasted else []
 
     def _show_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
+        is_urgent = prompt is not None and prompt.is_urgent
+        if prompt is not None and not is_urgent and not self.has_keyboard:
+            prompt = replace(prompt, choices=())
         before = self.prompt
         self.prompt = prompt
-        is_urgent = prompt is not None and prompt.is_urgent
         lines = [str(Resumed())] if self._has_printed_wait and not is_urgent else []
         if self._is_paused or not is_urgent:
             self._has_printed_wait = False
@@ -142,7 +147,7 @@ class Transcript:
         self._printed["host"] = name
         self._has_printed_wait = False
         sentences = [] if f"{name} is now the host" in " ".join(notices) else [f"{name} is the host."]
-        if not named:
+        if not named and self.has_keyboard:
             sentences.append("Type /help for the commands.")
         return [" ".join(sentences)] if sentences else []
 

@@ -12,14 +12,21 @@ def blocks(page: str) -> list[str]:
     return re.findall(r"```python\n(.*?)```", (ROOT / page).read_text(encoding="utf-8"), re.DOTALL)
 
 
-SCRIPT_SERVER, SCRIPT_CLIENT, TRIO_SERVER = blocks("README.md")
+GOLD_SERVER, GOLD_CLIENT, GOLD_PLAY, TRIO_SERVER = blocks("README.md")
+SCRIPT_SERVER, SCRIPT_CLIENT = blocks("docs/hosting/saving.md")
 (GUESS,) = blocks("docs/rooms/quickstart.md")
 OWN_SERVER = blocks("docs/hosting/in-process.md")[1]
 PORTED_LOOP = blocks("docs/rooms/porting.md")[0]
 
 
+def write_launched_game(folder: Path) -> None:
+    """Save the three files of the README's game with a server script."""
+    for name, source in (("server.py", GOLD_SERVER), ("client.py", GOLD_CLIENT), ("play.py", GOLD_PLAY)):
+        (folder / name).write_text(source, encoding="utf-8")
+
+
 def write_script_game(folder: Path) -> None:
-    """Save the two files of the README's game with a server script."""
+    """Save the two files of the guide's version of that game, whose client reconnects and retries its move."""
     (folder / "server.py").write_text(SCRIPT_SERVER, encoding="utf-8")
     (folder / "client.py").write_text(SCRIPT_CLIENT, encoding="utf-8")
 

@@ -79,9 +79,9 @@ PAGES = {
     ),
     "ui": Page(
         "failover.ui",
-        "The theme of the ready-made screens, and the models for screens of your own. Start with"
+        "`launch`, the theme of the ready-made screens, and the models for screens of your own. Start with"
         " [Add the screens](../../screens.md).",
-        "Theme OverlayModel OverlayState PlayerRow LobbyAction StartModel Launcher",
+        "launch Theme OverlayModel OverlayState PlayerRow LobbyAction StartModel Launcher",
         package="failover.ui",
     ),
     **{

@@ -2,7 +2,7 @@
 
 - `program` turns a Python program into a self-contained folder with PyInstaller.
 - `licenses` collects the licenses of everything in such a folder, and `crates` those of the Rust code in it.
-- `servers` finds a game's server script.
+- `servers` finds a game's server and client scripts.
 - `packages` combines the sidecar with the Godot, Node.js and Unity sources in `failover/sidecar/packages`.
 - `sidecar_main` is the entry point of the packed sidecar.
 """
@@ -88,6 +88,11 @@ def engines(sidecars: Path | None, output: Path) -> None:
     metavar="SCRIPT",
     help="The script or module that the game passes to `share_hosting`.  [default: the one that its source names]",
 )
+@click.option(
+    "--client",
+    metavar="SCRIPT",
+    help="The script that the game passes to `launch`.  [default: the one that its source names]",
+)
 @identity_option
 @output_option
 def game(
@@ -96,6 +101,7 @@ def game(
     data: tuple[Path, ...],
     chdir: bool | None,
     server: str | None,
+    client: str | None,
     codesign_identity: str | None,
     output: Path,
 ) -> None:
@@ -105,7 +111,7 @@ def game(
     failover pack game demo_game --name hexhold
     """
     with _one_line_errors():
-        recipe = program.game_recipe(game, name, data, chdir, server)
+        recipe = program.game_recipe(game, name, data, chdir, server, client)
         recipe = replace(recipe, codesign_identity=codesign_identity)
         folder = output / f"{recipe.name}-{program.current_platform()}"
         _build(recipe, folder)

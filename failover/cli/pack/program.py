@@ -22,10 +22,11 @@ from pathlib import Path
 
 import failover
 from failover.cli.pack import licenses, working_folder
-from failover.cli.pack.servers import find_servers
-from failover.hosting.script.command import is_script, packed_name
+from failover.cli.pack.servers import find_arguments
+from failover.hosting.script.command import Role, is_script, packed_name
 from failover.node.hosting import packed_server, watchdog
 from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
+from failover.ui.launch_window import TOOLKITS
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 
 ARCHIVE_FORMAT = "zip" if sys.platform == "win32" else "gztar"
@@ -135,6 +136,10 @@ class Recipe:
     """Modules that the program imports on demand. The build checks that they load."""
     servers: Sequence[Path | str] = ()
     """The scripts and modules that `share_hosting` runs."""
+    clients: Sequence[Path | str] = ()
+    """The scripts that `launch` runs."""
+    toolkit: str = ""
+    """The package with which `launch` opens its window, if any. It needs a display, so it is not checked."""
     packages: Sequence[str] = ()
     """Packages to include whole, with all their submodules and data files."""
     data: Sequence[tuple[Path, str]] = ()
@@ -187,6 +192,7 @@ def game_recipe(
     data: Sequence[Path],
     changes_folder: bool | None = None,
     server: str | None = None,
+    client: str | None = None,
 ) -> Recipe:
     """Return the recipe for a script or for an installed package that has a `__main__.py`."""
     script, package = Path(game).absolute(), None
@@ -201,31 +207,47 @@ def game_recipe(
     name = name or package or script.stem
     if not re.fullmatch(r"\w[\w .-]*", name):
         raise PackError(f"the name may contain only letters, digits, spaces, '.', '-' and '_', got {name!r}")
+    clients = find_arguments(script.parent, "client")
     recipe = Recipe(
         name=name,
         script=script,
         paths=[script.parents[1]] if package else [],
         modules=["failover.rooms", "failover.hosting", "segno"],
-        servers=_servers(script, server),
+        servers=_scripts(script, "server", server, find_arguments(script.parent, "server")),
+        clients=_scripts(script, "client", client, clients),
+        toolkit=next(filter(find_spec, TOOLKITS), "") if client or clients else "",
         packages=[package] if package else [],
         data=[_GUEST_FILES, *((path.absolute(), each) for path in data for each in _destinations(path, script))],
         changes_folder=changes_folder if data else bool(changes_folder),
     )
+    if recipe.clients:
+        _check_module_names(recipe)
     return _for_hexhold(recipe) if package == "demo_game" else recipe
 
 
-def _servers(script: Path, named: str | None) -> list[Path | str]:
-    """Return the server that the author has named, or else those in the game's source that exist."""
-    servers: list[Path | str] = []
-    for server in [named] if named else find_servers(script.parent):
-        paths = [folder / server.replace("\\", "/") for folder in (script.parent, Path.cwd())]
-        if not is_script(server):
-            servers.append(server)
+def _scripts(script: Path, role: Role, named: str | None, found: list[str]) -> list[Path | str]:
+    """Return the script or module that the author has named, or else those in the game's source that exist."""
+    scripts: list[Path | str] = []
+    for name in filter(None, [named] if named else found):
+        paths = [folder / name.replace("\\", "/") for folder in (script.parent, Path.cwd())]
+        if not is_script(name):
+            scripts.append(name)
         elif path := next(filter(Path.is_file, paths), None):
-            servers.append(path.resolve())
+            scripts.append(path.resolve())
         elif named:
-            raise PackError(f"cannot find the server's script {named}")
-    return servers
+            raise PackError(f"cannot find the {role}'s script {named}")
+    return scripts
+
+
+def _check_module_names(recipe: Recipe) -> None:
+    """A build has one search path, whereas each script would import from its own folder."""
+    scripts = [each for each in (*recipe.servers, *recipe.clients) if isinstance(each, Path)]
+    seen: dict[str, Path] = {}
+    for folder in dict.fromkeys(each.parent for each in scripts):
+        for path in sorted({*folder.glob("[!_]*.py")} - {*scripts}):
+            other = seen.setdefault(path.name, path)
+            if other.read_bytes() != path.read_bytes():
+                raise PackError(f"a build can hold only one module named {path.stem}; rename {other} or {path}")
 
 
 def _destinations(path: Path, script: Path) -> list[str]:
@@ -305,18 +327,23 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     modules = ", ".join([*_LIBRARY_IMPORTS, *recipe.modules, *recipe.requires])
     script = _IMPORTS_SCRIPT.format(argument=_IMPORTS_ARGUMENT, modules=modules)
     loaded = _run([sys.executable, "-c", script, _IMPORTS_ARGUMENT], _LIBRARY.parent, "cannot import the library")
-    scripts = [each for each in recipe.servers if isinstance(each, Path)]
-    servers = [packed_name(each.name) for each in scripts]
-    for path, module in zip(scripts, servers, strict=True):
-        shutil.copy(path, work / f"{module}.py")
-    for each in recipe.servers:
-        if isinstance(each, str):
-            servers += [each, f"{each}.__main__"]  # it may be a package
+    folders = []
+    unimported = [f"failover.ui.{recipe.toolkit}"] if recipe.toolkit else []
+    roles: dict[Role, Sequence[Path | str]] = {"server": recipe.servers, "client": recipe.clients}
+    for role, scripts in roles.items():
+        for each in scripts:
+            if isinstance(each, Path):
+                module = packed_name(each.name, role)
+                shutil.copy(each, work / f"{module}.py")
+                folders.append(each.parent)
+                unimported.append(module)
+            else:
+                unimported += [each, f"{each}.__main__"]  # it may be a package
     settings = {
         "name": recipe.name,
         "script": recipe.script,
-        "paths": [*recipe.paths, *(each.parent for each in scripts), _LIBRARY.parent],
-        "modules": [*loaded.split(), *servers],
+        "paths": [*recipe.paths, *folders, _LIBRARY.parent],
+        "modules": [*loaded.split(), *unimported],
         "packages": recipe.packages,
         "data": recipe.data,
         "metadata": recipe.metadata,

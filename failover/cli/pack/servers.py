@@ -1,4 +1,4 @@
-"""Finds the server that a game passes to `share_hosting`. No import leads to it, so PyInstaller would miss it."""
+"""Finds the server and the client that a game names. No import leads to them, so PyInstaller would miss them."""
 
 from __future__ import annotations
 
@@ -8,19 +8,24 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
+from failover.hosting.script.command import Role, is_script
+
 DEPTH_MAX = 3
-_OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher")
+_OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher", "launch")
 _SKIPPED_FOLDERS = ("build", "dist", "node_modules", "site-packages")
 
 
-def find_servers(folder: Path) -> list[str]:
-    """Return the `server` arguments in a game's source files, as far as they consist of string literals."""
+def find_arguments(folder: Path, role: Role) -> list[str]:
+    """Return the `server` or `client` arguments in a game's source files, as far as they are string literals.
+
+    Of a client's command, this returns only the script, or "" if it has none.
+    """
     found: list[str] = []
     for path in _source_files(folder):
         with suppress(OSError, SyntaxError, ValueError):
             source = path.read_bytes()
             if any(name.encode() in source for name in _OPENING_FUNCTIONS):
-                found += _servers_in(ast.parse(source))
+                found += _arguments_in(ast.parse(source), role)
     return list(dict.fromkeys(found))
 
 
@@ -33,18 +38,30 @@ def _source_files(folder: Path) -> Iterator[Path]:
         yield from (Path(parent, each) for each in sorted(files) if each.endswith((".py", ".pyw")))
 
 
-def _servers_in(module: ast.Module) -> Iterator[str]:
+def _arguments_in(module: ast.Module, role: Role) -> Iterator[str]:
     constants = {}
     for statement in module.body:
         match statement:
             case ast.Assign(targets=[ast.Name(name)], value=value):
                 constants[name] = value
+
+    def resolve(node: ast.expr) -> ast.expr:
+        return constants.get(node.id, node) if isinstance(node, ast.Name) else node
+
+    def path_in(node: ast.expr) -> str:
+        return "/".join(_strings_in(resolve(node)))  # as in `Path(__file__).parent / "server" / "main.py"`
+
     for node in ast.walk(module):
         if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(_OPENING_FUNCTIONS):
-            for argument in (each.value for each in node.keywords if each.arg == "server"):
-                value = constants.get(argument.id, argument) if isinstance(argument, ast.Name) else argument
-                if parts := _strings_in(value):
-                    yield "/".join(parts)  # as in `Path(__file__).parent / "server" / "main.py"`
+            arguments = {each.arg: resolve(each.value) for each in node.keywords}
+            if "server" not in arguments or role not in arguments:
+                continue
+            if role == "client":
+                command = arguments[role]
+                words = command.elts if isinstance(command, ast.List | ast.Tuple) else []
+                yield next(filter(is_script, map(path_in, words[:2])), "")  # the first may be "python"
+            elif path := path_in(arguments[role]):
+                yield path
 
 
 def _strings_in(node: ast.AST) -> list[str]:

@@ -60,6 +60,8 @@ class ClientEnd:
         self.tunnel: Tunnel | None = None
         self.refused_at = -math.inf
         """When the current server last refused a connection, unless it has accepted one since."""
+        self.contact_count = 0
+        """How many connections the current server has accepted, plus the datagrams that were sent to it."""
         self._origins = origins
         self._is_turning_away = False
         self._changed = Signal()
@@ -75,6 +77,7 @@ class ClientEnd:
             self.tunnel.close()
         self.tunnel = tunnel
         self.refused_at = -math.inf
+        self.contact_count = 0
         tunnel.on_datagram = self._on_datagram
         self._is_turning_away = False
         self._changed.notify()
@@ -154,6 +157,7 @@ class ClientEnd:
                 tunnel.send(Frame(Kind.OPEN, pipe.connection))
                 await pipe.wait_for_answer()
                 self.refused_at = -math.inf if pipe.is_accepted else trio.current_time()
+                self.contact_count += pipe.is_accepted
                 await pipe.run(sock, check.allows)
             if pipe.is_accepted or not tunnel.is_closed:
                 break
@@ -171,6 +175,7 @@ class ClientEnd:
                 if flow is None:
                     self._warn(OTHER_USER)
                 elif self.tunnel is not None and not self.tunnel.is_closed:
+                    self.contact_count += 1
                     self.tunnel.send_datagram(flow.number, data)
 
     def _flow_for(self, caller: Endpoint) -> _Flow | None:

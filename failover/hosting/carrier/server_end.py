@@ -77,6 +77,7 @@ class ServerEnd:
         self.open_count = 0
         """The number of accepted connections and of UDP sockets."""
         self.has_had_players = False
+        self.on_probe: Callable[[Tunnel], None] = lambda tunnel: None
         self._is_accepting = True
         self._server_id = server_id
         self._address = address
@@ -148,6 +149,7 @@ class ServerEnd:
         flows: dict[int, _Flow] = {}
         tunnel.on_open = partial(self._on_open, tunnel)
         tunnel.on_datagram = partial(self._on_datagram, tunnel, flows)
+        tunnel.on_probe = lambda: self.on_probe(tunnel)
         tunnel.on_close = partial(self._on_close, tunnel, flows)
 
     def _on_close(self, tunnel: Tunnel, flows: dict[int, _Flow]) -> None:

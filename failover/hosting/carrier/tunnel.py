@@ -27,6 +27,8 @@ SLOW_S = 2.0
 """A link is the limit if it delivers frames for this long, but never catches up with the waiting ones."""
 QUEUES_MAX = 1_000
 """Only a peer that keeps opening connections, and acknowledges nothing, leaves this many in the outbox."""
+PROBE = Frame(Kind.FIN, 0)
+"""Asks whether the server is running, and is also the answer. No connection has this number."""
 
 SendPackets = Callable[[MemberId, list[Packet]], None]
 
@@ -44,6 +46,7 @@ class Tunnel(ABC):
         self.pipes: dict[int, Pipe] = {}
         self.on_open: Callable[[int], None] = lambda connection: None
         self.on_datagram: Callable[[int, bytes], None] = lambda flow, data: None
+        self.on_probe: Callable[[], None] = lambda: None
         self.on_close: Callable[[], None] = lambda: None
         self.is_closed = False
         self._is_open = is_open
@@ -95,6 +98,8 @@ class Tunnel(ABC):
             datagram = self._reassembly.add_untrusted(frame.data)
             if datagram is not None:
                 self.on_datagram(frame.connection, datagram)
+        elif frame == PROBE:
+            self.on_probe()
         elif frame.kind is Kind.OPEN:
             if frame.connection not in self.pipes:
                 self.on_open(frame.connection)

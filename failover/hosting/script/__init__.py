@@ -22,6 +22,9 @@ A save's reply never fails: it succeeds, or the process ends. Each module import
     readiness.py      finds out in advance whether this computer could serve
     advice.py         logs failures and common mistakes, once each
     ending.py         winds down a game that the script has ended
+    browser.py        opens a page in a browser that outlives the game
+    client_command.py finds the client that `launch` names
+    client.py         runs that client for each server, and decides whether its exit is a quit
     supervisor.py     executes those decisions, and explains every wait
 
 Python runs `startup/sitecustomize.py` before the script.

@@ -1,4 +1,4 @@
-"""Finds the script or module that `share_hosting(..., server=...)` names, and the command that runs it."""
+"""Finds the script or module that is a game's server or client, and the command that runs it."""
 
 from __future__ import annotations
 
@@ -10,18 +10,20 @@ from dataclasses import dataclass
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pathlib import Path, PureWindowsPath
+from typing import Literal
 
 from failover import UsageError
 from failover.hosting.script.messages import VARIABLE
 from failover.node.hosting.packed_server import SERVER_ARGUMENT
 from failover.node.hosting.watchdog_command import is_packed, packed_executable
 
+Role = Literal["server", "client"]
 Stamps = dict[Path, tuple[int, int]]
 
 
 @dataclass(frozen=True)
 class Command:
-    """Starts the server."""
+    """Starts a script or a module."""
 
     name: str
     """The script's file name or the module's name, for messages."""
@@ -49,13 +51,13 @@ def is_script(server: str) -> bool:
     return server.lower().endswith((".py", ".pyw"))
 
 
-def packed_name(script: str) -> str:
-    """Return the module under which `failover pack` stores a script. The client may have a file of its name."""
-    return "failover_server_" + re.sub(r"\W", "_", PureWindowsPath(script).stem, flags=re.ASCII)
+def packed_name(script: str, role: Role) -> str:
+    """Return the module under which `failover pack` stores a script. Two scripts can have the same name."""
+    return f"failover_{role}_" + re.sub(r"\W", "_", PureWindowsPath(script).stem, flags=re.ASCII)
 
 
-def find_command(server: object) -> Command:
-    """Return the command for an argument of `share_hosting`, or raise UsageError."""
+def find_command(server: object, role: Role = "server") -> Command:
+    """Return the command for an argument of `share_hosting` or `launch`, or raise UsageError."""
     text = os.fspath(server) if isinstance(server, os.PathLike) else server
     if not isinstance(text, str) or not text:
         raise UsageError(f'server must name a script or a module, as in "server.py", got {server!r:.80}')
@@ -63,9 +65,9 @@ def find_command(server: object) -> Command:
     if VARIABLE in os.environ:  # each process would start another
         raise UsageError(f"{name} runs as the server, so it must call attach() instead of share_hosting()")
     if is_packed():
-        return Command(name, _packed_arguments(text))
+        return Command(name, _packed_arguments(text, role))
     if is_script(text):
-        path = _find_script(text)
+        path = _find_script(text, role)
         return Command(name, (sys.executable, str(path)), path)
     spec = _find_module(text)
     if spec is None:
@@ -73,29 +75,41 @@ def find_command(server: object) -> Command:
     return Command(name, (sys.executable, "-m", text), Path(spec.origin) if spec.origin else None)
 
 
-def _find_script(text: str) -> Path:
+def search_paths(text: str) -> list[Path]:
+    """Return where a file may be: beside the main script, or in the working directory."""
     main_script = getattr(sys.modules.get("__main__"), "__file__", None)
     folders = [Path(main_script).resolve().parent] if main_script else []
-    paths = dict.fromkeys(folder / text.replace("\\", "/") for folder in (*folders, Path.cwd()))
+    return list(dict.fromkeys(folder / text.replace("\\", "/") for folder in (*folders, Path.cwd())))
+
+
+def _find_script(text: str, role: Role) -> Path:
+    paths = search_paths(text)
     for path in paths:
         if path.is_file():
             return path
-    raise UsageError(f"cannot find the server's script: there is no {' or '.join(map(str, paths))}")
+    raise UsageError(f"cannot find the {role}'s script: there is no {' or '.join(map(str, paths))}")
 
 
-def _packed_arguments(server: str) -> tuple[str, ...]:
+def module_arguments(module: str) -> tuple[str, ...]:
+    """Return the command that runs one of a packaged game's modules."""
     executable = packed_executable()
     if executable is None:
         raise UsageError(
             "a packaged game cannot start its server unless its main script first calls failover.freeze_support()"
         )
-    modules = [packed_name(server), PureWindowsPath(server).stem] if is_script(server) else [server]
-    for module in filter(_find_module, modules):
-        return executable, SERVER_ARGUMENT, module
-    raise UsageError(
-        f"the server, {server}, is not part of this packaged game; pass --server to `failover pack game`, or "
-        f"--hidden-import {modules[-1]} to PyInstaller"
-    )
+    return executable, SERVER_ARGUMENT, module
+
+
+def _packed_arguments(text: str, role: Role) -> tuple[str, ...]:
+    modules = [packed_name(text, role), PureWindowsPath(text).stem] if is_script(text) else [text]
+    module = next(filter(_find_module, modules), "")
+    arguments = module_arguments(module)
+    if not module:
+        raise UsageError(
+            f"the {role}, {text}, is not part of this packaged game; pass --{role} to `failover pack game`, or "
+            f"--hidden-import {modules[-1]} to PyInstaller"
+        )
+    return arguments
 
 
 def _find_module(module: str) -> ModuleSpec | None:

@@ -9,7 +9,7 @@ import os
 import subprocess
 import sys
 from collections.abc import AsyncIterator, Sequence
-from contextlib import ExitStack, asynccontextmanager, suppress
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
 
 import trio
@@ -18,18 +18,24 @@ from failover import inherited_files
 
 EXIT_TIMEOUT_S = 2.0
 
+Options = dict[str, Any]
+
 
 @asynccontextmanager
-async def open_contained(arguments: Sequence[str], **options: Any) -> AsyncIterator[trio.Process]:
-    """Run a command until the block exits. It gets no standard input, and no Ctrl+C. Raises OSError.
+async def open_contained(
+    arguments: Sequence[str], *, shares_terminal: bool = False, **options: Any
+) -> AsyncIterator[trio.Process]:
+    """Run a command until the block exits. Raises OSError.
 
     Args:
+        shares_terminal: Whether it gets the standard input and Ctrl+C.
         options: Further arguments for `subprocess.Popen`.
     """
     process = None
     try:
-        with ExitStack() as cleanup:
-            process = await _start(arguments, options, cleanup)
+        async with AsyncExitStack() as cleanup:
+            start = _start_in_terminal if shares_terminal else _start_detached
+            process = await start(arguments, options, cleanup)
             yield process
     finally:
         if process is not None:
@@ -60,7 +66,13 @@ if sys.platform == "win32":
             ("memory", ctypes.c_size_t * 4),
         )
 
-    async def _start(arguments: Sequence[str], options: dict[str, Any], cleanup: ExitStack) -> trio.Process:
+    async def _start_detached(arguments: Sequence[str], options: Options, cleanup: AsyncExitStack) -> trio.Process:
+        detached = {"stdin": subprocess.DEVNULL, "creationflags": subprocess.CREATE_NEW_PROCESS_GROUP}
+        return await _start_in_terminal(arguments, options | detached, cleanup)
+
+    async def _start_in_terminal(
+        arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
+    ) -> trio.Process:
         """Windows kills a job's processes when its last handle is closed."""
         kernel32 = ctypes.WinDLL("kernel32", use_last_error=True)
         kernel32.CreateJobObjectW.restype = kernel32.OpenProcess.restype = wintypes.HANDLE
@@ -71,10 +83,8 @@ if sys.platform == "win32":
         if not kernel32.SetInformationJobObject(job, _EXTENDED_LIMIT_INFORMATION, ctypes.byref(limits), size):
             raise ctypes.WinError(ctypes.get_last_error())
         # The process must not run until it is in the job, or its first children would be left out.
-        flags = subprocess.CREATE_NEW_PROCESS_GROUP | _CREATE_SUSPENDED
-        process = await trio.lowlevel.open_process(
-            arguments, stdin=subprocess.DEVNULL, creationflags=flags, **options
-        )
+        flags = options.get("creationflags", 0) | _CREATE_SUSPENDED
+        process = await trio.lowlevel.open_process(arguments, **options | {"creationflags": flags})
         cleanup.callback(process.kill)
         handle = wintypes.HANDLE(kernel32.OpenProcess(_SET_QUOTA_TERMINATE_AND_RESUME, False, process.pid))
         cleanup.callback(kernel32.CloseHandle, handle)
@@ -86,23 +96,72 @@ if sys.platform == "win32":
 
 else:
     import signal
+    import termios
 
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
+    _TREE_REAPER = """
+        end() {
+            kill -s STOP "$1"
+            for child in $(pgrep -P "$1" -g "$group"); do end "$child"; done
+            kill -s KILL "$1"
+        }
+        read -r pid group && { read -r _; end "$pid"; }
+    """
+    """Does the same for a process that must stay in the terminal's group, which may also hold the user's shell."""
+    _LEAVE_FULL_SCREEN = b"\x1b[?1049l\x1b[?1000l\x1b[?25h\x1b[0m"
+    """Restores the main screen, the mouse, the cursor and the colors."""
 
-    async def _start(arguments: Sequence[str], options: dict[str, Any], cleanup: ExitStack) -> trio.Process:
+    async def _start_detached(arguments: Sequence[str], options: Options, cleanup: AsyncExitStack) -> trio.Process:
+        process, _ = await _start_shell([_REAPER, "sh", *arguments], options, cleanup)
+        cleanup.callback(_kill_group, process.pid)  # the shell cannot, if the whole group is stopped
+        return process
+
+    async def _start_in_terminal(
+        arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
+    ) -> trio.Process:
+        with suppress(termios.error):
+            cleanup.callback(_restore_terminal, termios.tcgetattr(0))
+        pipe = await cleanup.enter_async_context(AsyncExitStack())
+        environment = {"PATH": os.environ.get("PATH", os.defpath)}
+        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "env": environment}
+        reaper, writer = await _start_shell([_TREE_REAPER], quiet, pipe)
+
+        async def stop() -> None:
+            with trio.move_on_after(EXIT_TIMEOUT_S, shield=True):
+                if process.poll() is not None:  # another process may get its ID
+                    reaper.kill()
+                await pipe.aclose()
+                await reaper.wait()
+                process.kill()
+
+        process = await trio.lowlevel.open_process(arguments, **options)
+        cleanup.push_async_callback(stop)
+        os.write(writer, f"{process.pid} {os.getpgrp()}\n".encode())
+        return process
+
+    async def _start_shell(
+        arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
+    ) -> tuple[trio.Process, int]:
+        """Return a shell in a new session, and the pipe to its standard input, which only this process holds."""
         reader, writer = os.pipe()
         cleanup.callback(os.close, writer)
         inherited_files.close_on_fork(writer)
         cleanup.callback(inherited_files.unregister, writer)
         try:
-            process = await trio.lowlevel.open_process(
-                ["/bin/sh", "-c", _REAPER, "sh", *arguments], stdin=reader, start_new_session=True, **options
-            )
+            command = ["/bin/sh", "-c", *arguments]
+            shell = await trio.lowlevel.open_process(command, stdin=reader, start_new_session=True, **options)
         finally:
             os.close(reader)
-        cleanup.callback(_kill_group, process.pid)  # the shell cannot, if the whole group is stopped
-        return process
+        return shell, writer
+
+    def _restore_terminal(modes: list[Any]) -> None:
+        """A killed process cannot undo what curses or readline has changed."""
+        with suppress(OSError, termios.error):
+            if termios.tcgetattr(0) != modes:
+                termios.tcsetattr(0, termios.TCSANOW, modes)
+                if os.isatty(1):
+                    os.write(1, _LEAVE_FULL_SCREEN)
 
     def _kill_group(group: int) -> None:
         with suppress(OSError):

@@ -16,6 +16,7 @@ import sys
 import threading
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from typing import Any
 
 from failover.logs import player_logger
 from failover.rooms.own_server import rooms_folder
@@ -28,7 +29,7 @@ PIPE_ENCODING = "utf-8:backslashreplace"
 
 
 @contextmanager
-def open_pipes() -> Iterator[dict[str, int]]:
+def open_pipes() -> Iterator[dict[str, Any]]:
     """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit."""
     with ExitStack() as stack:
         writers = {}

@@ -12,6 +12,7 @@ from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.packets import Packet, encode
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
+from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.period import Period
 from failover.hosting.save_queue import Save
 from failover.hosting.script import messages
@@ -64,6 +65,7 @@ class Server:
         """The latest save, until it is committed. If its period ends first, the next one repeats it."""
         self._names: dict[str, str] | None = None
         self._answered_count = 0
+        self._probing: set[Tunnel] = set()
         process.on_message = self._on_message
 
     @property
@@ -165,7 +167,20 @@ class Server:
                 drains=MemberInternals(self._link.member).drains,
                 is_open=lambda: self.has_lease() and self.unresponsive_s < FROZEN_S,
             )
+            self.end.on_probe = self._on_probe
             self._changed.notify()
+
+    def _on_probe(self, tunnel: Tunnel) -> None:
+        if tunnel not in self._probing:
+            self._probing.add(tunnel)
+            self._nursery.start_soon(self._answer_probe, tunnel)
+
+    async def _answer_probe(self, tunnel: Tunnel) -> None:
+        """A server that is ending the game does not answer, so that the player stays to see the result."""
+        await self.process.request(messages.Flush())
+        self._probing.remove(tunnel)
+        if not self.process.is_over and not self.ending:
+            tunnel.send(PROBE)
 
     def _submit(self) -> None:
         if save := self._unconfirmed:

@@ -22,9 +22,11 @@ from failover.hosting.period import Period
 from failover.hosting.role import SLOW_SAVES, HostRole, Notice
 from failover.hosting.script import messages
 from failover.hosting.script.advice import Advice
+from failover.hosting.script.client import LaunchedClient
+from failover.hosting.script.client_command import ClientCommand
 from failover.hosting.script.command import Command
 from failover.hosting.script.dialer import Dialer
-from failover.hosting.script.ending import LAGGING_S, Ending
+from failover.hosting.script.ending import LAGGING_S, SILENT_S, Ending
 from failover.hosting.script.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
 from failover.hosting.script.process import ScriptProcess
 from failover.hosting.script.readiness import Readiness
@@ -74,6 +76,7 @@ class Supervisor(OwnServer):
         self._freeze_timeout_s = freeze_timeout_s
         self._entropy = entropy
         self._nursery: trio.Nursery
+        self._token: trio.lowlevel.TrioToken
         self._changed = Signal()
 
         self._life = Life(partial(entropy, SERVER_ID_SIZE))
@@ -87,6 +90,26 @@ class Supervisor(OwnServer):
         self._dialer: Dialer | None = None
         self._announced: Tunnel | None = None
 
+    def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
+        """Run a client until the game closes. Any thread may call this."""
+        client = LaunchedClient(
+            command,
+            self._role.link.name,
+            self._client,
+            self._changed,
+            self._token,
+            reconnects=reconnects,
+            is_stalled=lambda: self._role.link.is_paused or self._silent_s >= SILENT_S,
+        )
+
+        def start() -> None:
+            with suppress(RuntimeError):  # the game has closed
+                self._nursery.start_soon(client.run)
+
+        with suppress(trio.RunFinishedError):
+            self._token.run_sync_soon(start)
+        return client
+
     # --- the session's calls ---
 
     @asynccontextmanager
@@ -94,6 +117,7 @@ class Supervisor(OwnServer):
         """See `OwnServer`."""
         self._client = ClientEnd(self._origins, self._entropy)
         self.address = self._client.address
+        self._token = trio.lowlevel.current_trio_token()
         async with open_unwrapping_nursery() as outer:
             scope = trio.CancelScope(shield=True)  # a canceled block must still commit the server's last save
             try:
@@ -379,6 +403,13 @@ class Supervisor(OwnServer):
             self._publish()
             await self._changed.wait()
 
+    @property
+    def _silent_s(self) -> float:
+        """For how long the current server has not answered."""
+        tunnel = self._dialer.tunnel if self._dialer else None
+        remote_s = tunnel.silent_s if isinstance(tunnel, RemoteTunnel) else 0.0
+        return max(remote_s, self._server.unresponsive_s if self._server else 0.0)
+
     def _publish(self) -> None:
         link = self._role.link
         host = self._role.locator.host
@@ -397,8 +428,7 @@ class Supervisor(OwnServer):
                 self._announced = tunnel
                 destination = Destination(host, LOOPBACK)
             notice = displayed_title(link.server_failure[: 2 * PROBLEM_SIZE_MAX])
-            is_silent = isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= WAIT_S
-            is_silent |= self._server is not None and self._server.unresponsive_s >= WAIT_S
+            is_silent = self._silent_s >= WAIT_S
             problem = host_problem(host, link)
             if problem is not None or tunnel is not None:
                 self._settle()

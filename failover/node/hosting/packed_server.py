@@ -1,4 +1,4 @@
-"""Runs a server script in a packaged game's executable.
+"""Runs a server script, or the client of `launch`, in a packaged game's executable.
 
 `failover pack` copies this file into the game, so that the script can start before the library is imported.
 """
@@ -10,7 +10,7 @@ import runpy
 import sys
 
 SERVER_ARGUMENT = "--failover-server"
-"""Makes a packaged game run the module in the next argument, for `share_hosting(..., server=...)`."""
+"""Makes a packaged game run the module in the next argument, with the arguments after that."""
 
 
 def run_if_requested() -> None:
@@ -18,7 +18,7 @@ def run_if_requested() -> None:
     if sys.argv[1:2] != [SERVER_ARGUMENT]:
         return
     module = sys.argv[2]
-    del sys.argv[1:]
+    del sys.argv[1:3]
     encoding = os.environ.get("PYTHONIOENCODING", "").partition(":")[0] or None
     for stream in (sys.stdout, sys.stderr):  # a packaged interpreter ignores such variables
         if isinstance(stream, io.TextIOWrapper):

@@ -1,0 +1,183 @@
+"""Runs the client of `launch` once for each server, and decides what its exit means.
+
+Many clients exit in the same way when the player closes them and when their connection closes. An exit is
+therefore a quit only if its status is 0, the client has connected, its server has not stalled, and that server
+answers a probe afterward. If the server is gone, the client starts again with the next one. In any other case, the
+player decides.
+"""
+
+from __future__ import annotations
+
+import enum
+import signal
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any, cast
+
+import trio
+
+from failover import Choice, Prompt
+from failover.hosting.carrier.client_end import ClientEnd
+from failover.hosting.carrier.tunnel import PROBE, Tunnel
+from failover.hosting.script import output
+from failover.hosting.script.client_command import ClientCommand
+from failover.hosting.script.containment import open_contained
+from failover.rooms import Reply
+from failover.util.signals import Signal
+from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
+
+PROBE_TIMEOUT_S = 2.0
+CTRL_C_STATUSES = (-signal.SIGINT, 128 + signal.SIGINT, 0xC000013A)
+"""How a process that Ctrl+C has ended appears on POSIX, under a shell script or Java, and on Windows."""
+
+
+class Permission(enum.Enum):
+    """What the screens allow the client to do."""
+
+    RUN = enum.auto()
+    CONTINUE = enum.auto()
+    """It keeps running, but does not start, because its new window would cover a question."""
+    NOTHING = enum.auto()
+
+
+@ki_protected
+class LaunchedClient:
+    """`run` must be running in the member's loop. Any thread may read the attributes, and call `permit`.
+
+    Args:
+        changed: Notified of each new tunnel, and at least at each of the supervisor's steps.
+        is_stalled: Returns whether the traffic of an open tunnel is being held up.
+    """
+
+    def __init__(
+        self,
+        command: ClientCommand,
+        player: str,
+        client_end: ClientEnd,
+        changed: Signal,
+        token: trio.lowlevel.TrioToken,
+        *,
+        reconnects: bool,
+        is_stalled: Callable[[], bool],
+    ) -> None:
+        self.is_running = False
+        self.has_quit = False
+        self.offer: Prompt[Reply[None]] | None = None
+        """Asks whether to reopen the client or to quit."""
+        self._command = command
+        self._arguments = command.arguments(client_end.address, player)
+        self._client_end = client_end
+        self._changed = changed
+        self._token = token
+        self._reconnects = reconnects
+        self._is_stalled = is_stalled
+        self._permission = Permission.NOTHING
+
+        # These describe the latest process and its latest server.
+        self._tunnel: Tunnel
+        self._earlier_contacts = 0
+        self._has_stalled = False
+
+    def permit(self, permission: Permission) -> None:
+        """Let the client start, or end it. `is_running` follows a moment later."""
+        if permission is not self._permission:
+            self._permission = permission
+            with suppress(trio.RunFinishedError):
+                self._token.run_sync_soon(self._changed.notify)
+
+    async def run(self) -> None:
+        """Start the client whenever it is needed, until the player quits."""
+        while not self.has_quit:
+            tunnel = self._client_end.tunnel
+            if tunnel is None or tunnel.is_closed or self.offer or self._permission is not Permission.RUN:
+                await self._changed.wait()
+                continue
+            self._tunnel = tunnel
+            self._earlier_contacts = self._client_end.contact_count
+            self._has_stalled = False
+            self.is_running = True
+            try:
+                status = await self._run_process()
+            except OSError as error:
+                self._make_offer(f"cannot be started: {error.strerror or error}")
+                continue
+            finally:
+                self.is_running = False
+            if status is not None:
+                await self._on_exit(status)
+
+    async def _run_process(self) -> int | None:
+        """Return the exit status, or None if the process had to be ended."""
+        status = None
+        with output.open_pipes() as pipes:
+            environment = self._command.environment | ({"PYTHONIOENCODING": output.PIPE_ENCODING} if pipes else {})
+            async with (
+                open_contained(self._arguments, shares_terminal=True, env=environment, **pipes) as process,
+                open_unwrapping_nursery() as nursery,
+            ):
+                nursery.start_soon(self._follow_server, nursery.cancel_scope)
+                status = await process.wait()
+                nursery.cancel_scope.cancel()
+        return status
+
+    async def _follow_server(self, process_scope: trio.CancelScope) -> None:
+        while self._permission is not Permission.NOTHING:
+            tunnel = self._client_end.tunnel
+            if tunnel is not None and tunnel is not self._tunnel:
+                if not self._reconnects:
+                    break
+                self._tunnel = tunnel
+                self._earlier_contacts = 0
+                self._has_stalled = False
+            self._has_stalled |= self._is_stalled()
+            await self._changed.wait()
+        process_scope.cancel()
+
+    async def _on_exit(self, status: int) -> None:
+        if status in CTRL_C_STATUSES:
+            self.has_quit = True
+            return
+        has_connected = self._client_end.contact_count > self._earlier_contacts
+        has_answer = await self._probe()
+        if self._tunnel.is_closed:
+            return
+        if self._has_stalled or not has_answer:
+            self._make_offer("has closed, possibly because the connection was interrupted")
+        elif status != 0:
+            self._make_offer(f"has failed with exit status {status}" if status > 0 else "has crashed")
+        elif not has_connected:
+            self._make_offer("has closed without connecting")
+        else:
+            self.has_quit = True
+
+    async def _probe(self) -> bool:
+        """Return whether the server answers. A tunnel can outlast its server by seconds."""
+        answered = trio.Event()
+
+        def on_answer() -> None:
+            answered.set()
+            self._changed.notify()
+
+        self._tunnel.on_probe = on_answer
+        self._tunnel.send(PROBE)
+        with trio.move_on_after(PROBE_TIMEOUT_S):
+            while not answered.is_set() and not self._tunnel.is_closed:
+                await self._changed.wait()
+        # Wait for the outcome of an outage, which the prompt explains meanwhile.
+        has_answer = answered.is_set()
+        while not answered.is_set() and not self._tunnel.is_closed and self._is_stalled():
+            await self._changed.wait()
+        return has_answer
+
+    def _make_offer(self, problem: str) -> None:
+        labels = {"reopen": "Reopen it", "quit": "Quit the game"}
+        choices = [Choice(cast("Any", name), label, "", 0, self._on_choice) for name, label in labels.items()]
+        text = f"You are still in the game, but its program, {self._command.name}, {problem}."
+        self.offer = Prompt(text, tuple(choices), seconds_left=None, is_urgent=True)
+
+    def _on_choice(self, choice: Choice[Reply[None]]) -> Reply[None]:
+        self.has_quit |= str(choice.name) == "quit"
+        self.offer = None
+        reply: Reply[None] = Reply()
+        reply.set_result(None)
+        return reply

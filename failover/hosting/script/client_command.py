@@ -1,0 +1,100 @@
+"""Checks the `client` argument of `launch`, and turns it into a command line or a URL."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import threading
+from dataclasses import dataclass
+from pathlib import PureWindowsPath
+from urllib.parse import quote
+
+from failover import UsageError
+from failover.hosting.script import browser
+from failover.hosting.script.command import find_command, is_script, module_arguments, search_paths
+from failover.node.hosting.watchdog_command import is_packed
+
+EXAMPLES = '["board.py", "{host}", "{port}"] or "http://{host}:{port}"'
+INTERPRETERS = ("python", "python3", "py")
+_PLACEHOLDER = re.compile(r"\{(host|port|name)\}")
+
+
+@dataclass(frozen=True)
+class ClientCommand:
+    """Starts a client that is a program."""
+
+    name: str
+    """The file name of the script or program, for messages."""
+    start: tuple[str, ...]
+    templates: tuple[str, ...]
+    """The author's arguments, which have placeholders."""
+    environment: dict[str, str]
+
+    def arguments(self, address: tuple[str, int], player: str) -> list[str]:
+        """Return the command line for a player."""
+        return [*self.start, *(_fill(each, address, player) for each in self.templates)]
+
+
+@dataclass(frozen=True)
+class Page:
+    """A client that runs in a browser."""
+
+    template: str
+
+    def url(self, address: tuple[str, int], player: str) -> str:
+        """Return the URL for a player."""
+        return _fill(self.template, address, quote(player, safe=""))
+
+
+def find_client(client: object) -> ClientCommand | Page:
+    """Return what the `client` argument names, or raise UsageError."""
+    items = client if isinstance(client, list | tuple) else [client]
+    words = [os.fspath(each) for each in items if isinstance(each, str | os.PathLike)]
+    if not words or len(words) < len(items):
+        raise UsageError(f"client must be a list of strings or a URL, as in {EXAMPLES}, got {client!r:.120}")
+    if len(words) == 1 and re.match("https?://", words[0], re.IGNORECASE):
+        found: ClientCommand | Page = Page(words[0])
+    elif len(words) == 1:
+        raise UsageError(f"client must list each argument, or be a URL, as in {EXAMPLES}, got {client!r:.120}")
+    else:
+        found = _find_program(*words)
+    if not any("{port}" in each for each in words):
+        raise UsageError(
+            f"client must contain {{port}}, which differs for each game, as in {EXAMPLES}, got {client!r:.120}"
+        )
+    return found
+
+
+def open_page(url: str) -> None:
+    """Open a URL in the player's browser, if there is one, without waiting."""
+    start = module_arguments(browser.__name__) if is_packed() else (sys.executable, "-P", browser.__file__)
+    null = subprocess.DEVNULL
+    opener = subprocess.Popen([*start, url], stdin=null, stdout=null, stderr=null, start_new_session=True)  # noqa: S603
+    threading.Thread(target=opener.wait, name="failover browser", daemon=True).start()
+
+
+def _find_program(first: str, *others: str) -> ClientCommand:
+    if first in (*INTERPRETERS, sys.executable) and others and is_script(others[0]):
+        return _find_program(*others)  # the Python on the PATH may lack the game's packages
+    if is_script(first):
+        script = find_command(first, "client")
+        # The process is killed, so its buffers would be lost.
+        return ClientCommand(script.name, script.arguments, others, os.environ | {"PYTHONUNBUFFERED": "1"})
+    if first == sys.executable and is_packed():
+        raise UsageError("in a packaged game, sys.executable is the game; start client with a script's name")
+    paths = [*map(str, search_paths(first)), first]
+    program = next(filter(None, map(shutil.which, paths)), None)
+    if program is None:
+        raise UsageError(
+            f"cannot find the client's program: {first} is not an executable file beside the main script, in the "
+            "working directory or on the PATH"
+        )
+    return ClientCommand(PureWindowsPath(first).name, (program,), others, browser.system_environment())
+
+
+def _fill(template: str, address: tuple[str, int], player: str) -> str:
+    values = {"host": address[0], "port": str(address[1]), "name": player}
+    return _PLACEHOLDER.sub(lambda match: values[match[1]], template)

@@ -1,0 +1,67 @@
+"""The screens of `launch` in a terminal, whose input belongs to the client unless the player must choose."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from typing import Any
+
+from failover.hosting import Hosting
+from failover.hosting.script.client import LaunchedClient, Permission
+from failover.rooms import is_tryout
+from failover.ui.shared_input import SharedInput
+from failover.ui.terminal import Overlay, _keyboard, _write, start_screen
+
+
+class TerminalScreens:
+    """See `launching.Screens`."""
+
+    def __init__(self, title: str, *, has_program: bool) -> None:
+        self._title = title
+        self._hosting: Hosting
+        self._overlay: Overlay
+        self._is_interactive = sys.stdin is not None and sys.stdin.isatty()
+        if has_program:
+            with suppress(AttributeError, OSError):  # the client cannot inherit the stream, as in IDLE
+                _keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
+
+    def start_screen(self, game: str, **options: Any) -> Hosting:
+        """See `Screens`."""
+        return start_screen(game, title=self._title, **options)
+
+    def add_overlay(self, hosting: Hosting, url: str) -> None:
+        """See `Screens`."""
+        self._set_reading(False)
+        self._hosting = hosting
+        self._overlay = Overlay(hosting)
+        if url:
+            _write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
+        elif hosting.code and hosting.code != hosting.ticket and not is_tryout():  # `/ticket` cannot be typed
+            _write(f"If the code does not work, others can join with this ticket: {hosting.ticket}")
+
+    def update(self, client: LaunchedClient | None) -> bool:
+        """See `Screens`."""
+        prompt = self._overlay._transcript.prompt  # a prompt that does not last is never printed
+        is_asking = prompt is not None and prompt.is_urgent and bool(prompt.choices)
+        if client is not None:
+            if not is_asking:
+                self._set_reading(False)
+            client.permit(Permission.NOTHING if is_asking else Permission.RUN)
+            self._set_reading(is_asking and not client.is_running)
+        if self._overlay._has_input_ended and (self._is_interactive or (client and client.offer)):
+            return False
+        if not self._hosting.is_closed or (client and client.is_running):
+            return True
+        if sys.platform == "win32" and self._is_interactive:  # a double-clicked game's console closes with it
+            self._set_reading(True)
+            with suppress(EOFError):
+                _keyboard.ask("Press Enter to quit.")
+        return False
+
+    def close(self) -> None:
+        """See `Screens`."""
+        self._set_reading(False)
+
+    def _set_reading(self, is_reading: bool) -> None:
+        if _keyboard.shared is not None:
+            _keyboard.shared.set_reading(is_reading)

@@ -1,0 +1,95 @@
+"""The screens of `launch` in a small window of pygame or pyglet, whichever can open one."""
+
+from __future__ import annotations
+
+import math
+import os
+import time
+from dataclasses import replace
+from functools import partial
+from importlib import import_module
+from typing import Any, Protocol
+
+from failover.hosting import Hosting
+from failover.hosting.script.client import LaunchedClient, Permission
+from failover.hosting.script.client_command import open_page
+from failover.logs import player_logger
+from failover.ui.layout import Button
+from failover.ui.overlay_view import OverlayView, tryout_name
+from failover.ui.theme import Theme
+from failover.ui.transcript import HOLD_S
+
+TOOLKITS = ("pygame", "pyglet")
+SIZE = (540, 460)
+SCALE = 1.25
+"""The cards may fill a window that shows no game."""
+
+
+class Window(Protocol):
+    """The `LaunchWindow` of a front end."""
+
+    def start_screen(self, game: str, **options: Any) -> Hosting:
+        """Show the start screen."""
+
+    def add_overlay(self, hosting: Hosting, caption: str) -> OverlayView:
+        """Show the overlay from now on, under a new window title."""
+
+    def show_frame(self) -> bool:
+        """Handle the input, and draw. Return False once the player has closed the window."""
+
+    def raise_to_front(self) -> None:
+        """Restore the window if it is minimized, and put it above the others."""
+
+    def close(self) -> None:
+        """Close the window."""
+
+
+def open_window(title: str, theme: Theme) -> WindowScreens | None:
+    """Return None if no toolkit is installed, or if there is no desktop, as over SSH."""
+    os.environ.setdefault("PYGAME_HIDE_SUPPORT_PROMPT", "1")
+    theme = replace(theme, scale=SCALE * theme.scale)
+    for toolkit in TOOLKITS:
+        try:  # with an import statement, PyInstaller would add both toolkits to every game that has screens
+            return WindowScreens(import_module(f"failover.ui.{toolkit}").LaunchWindow(title, SIZE, theme), title)
+        except Exception as error:  # each toolkit has its own errors for a missing display or driver
+            player_logger().info("cannot open a window with %s: %s", toolkit, error)
+    return None
+
+
+class WindowScreens:
+    """See `launching.Screens`."""
+
+    def __init__(self, window: Window, title: str) -> None:
+        self.start_screen = window.start_screen
+        self.close = window.close
+        self._window = window
+        self._title = title
+        self._hosting: Hosting
+        self._situation: object = None
+        """Identifies the urgent prompt, apart from its countdown."""
+        self._raise_at = math.inf
+
+    def add_overlay(self, hosting: Hosting, url: str) -> None:
+        """See `Screens`."""
+        self._hosting = hosting
+        name = tryout_name(hosting)
+        view = self._window.add_overlay(hosting, f"{self._title} · {name}" if name else self._title)
+        place = f"is in your browser, at {url}" if url else "runs beside this window"
+        view.caption = f"The game {place}. Closing this window quits it."
+        view.actions = (Button("browser", "Open the page again", partial(open_page, url)),) if url else ()
+
+    def update(self, client: LaunchedClient | None) -> bool:
+        """See `Screens`."""
+        prompt = self._hosting.prompt
+        urgent = prompt if prompt is not None and prompt.is_urgent else None
+        situation = urgent and (urgent.choices, self._hosting.has_ended or self._hosting.is_closed)
+        now = time.monotonic()
+        if situation != self._situation:
+            self._situation = situation
+            self._raise_at = now + HOLD_S if situation else math.inf  # a plain migration is over by then
+        if now >= self._raise_at:
+            self._raise_at = math.inf
+            self._window.raise_to_front()
+        if client is not None:
+            client.permit(Permission.CONTINUE if urgent and urgent.choices else Permission.RUN)
+        return self._window.show_frame()

@@ -1,0 +1,120 @@
+"""`launch`: shows the screens, and runs a game's client beside them."""
+
+from __future__ import annotations
+
+import os
+import time
+from collections.abc import Sequence
+from contextlib import closing, suppress
+from typing import Any, Protocol
+
+from failover import HostChanged, UsageError
+from failover.hosting import Hosting
+from failover.hosting.script.client import LaunchedClient, Permission
+from failover.hosting.script.client_command import ClientCommand, Page, find_client, open_page
+from failover.hosting.script.command import find_command
+from failover.hosting.script_handle import ScriptHosting
+from failover.ui.launch_terminal import TerminalScreens
+from failover.ui.launch_window import open_window
+from failover.ui.launcher import Launcher
+from failover.ui.theme import Theme
+
+FRAME_S = 0.04
+EXIT_WAIT_S = 2.0
+"""How long a client may take to exit. If it outlasts Ctrl+C by this long, it has a use of its own for that key."""
+_DEFAULT_THEME = Theme()
+
+
+class Screens(Protocol):
+    """A window or the terminal."""
+
+    def start_screen(self, game: str, **options: Any) -> Hosting:
+        """Show the start screen."""
+
+    def add_overlay(self, hosting: Hosting, url: str) -> None:
+        """Show the overlay from now on. `url` is "" unless the client is a page."""
+
+    def update(self, client: LaunchedClient | None) -> bool:
+        """Follow a poll, and decide whether the client may run. Return False if it is time to quit."""
+
+    def close(self) -> None:
+        """Release the window or the keyboard."""
+
+
+def launch(
+    game: str,
+    *,
+    server: str | os.PathLike[str],
+    client: str | Sequence[str | os.PathLike[str]],
+    reconnects: bool = False,
+    title: str = "",
+    theme: Theme = _DEFAULT_THEME,
+    **options: Any,
+) -> None:
+    """Show the start screen and the overlay, run the game's client beside them, and return when the player quits.
+
+    The screens use a small window if pygame or pyglet is installed, and otherwise the terminal. Closing the client
+    quits the game, and the player can return to it later. Closing the start screen raises `SystemExit`.
+
+    Args:
+        game: The `game_id` for `share_hosting`, such as "org.example.checkers".
+        server: The server's script; see `share_hosting`.
+        client: A Python script or another program with its arguments, as in ["board.py", "{host}", "{port}"], or
+            the URL of a page, as in "http://{host}:{port}". "{name}" stands for the player's name. A program is
+            restarted for each new server, whereas a page is opened once, and must reconnect.
+        reconnects: Pass True if the program reconnects by itself, so that it is not restarted.
+        title: The heading. The default is made from `game`.
+        theme: The colors and the font of the window.
+        options: Further arguments for `start_screen`, such as `max_players` and `continue_after_s`.
+    """
+    if not isinstance(game, str):
+        raise UsageError(f'game must be an ID such as "org.example.checkers", got {game!r:.80}')
+    find_command(server)  # a mistake must not wait until the player has filled in the start screen
+    found = find_client(client)
+    title = title or Launcher(game).title
+    screens: Screens = open_window(title, theme) or TerminalScreens(title, has_program=not isinstance(found, Page))
+    with (
+        suppress(KeyboardInterrupt),
+        closing(screens),
+        screens.start_screen(game, server=server, **options) as hosting,
+    ):
+        if isinstance(found, Page):
+            _show_page(found, hosting, screens)
+        else:
+            _run_program(found, hosting, screens, reconnects=reconnects)
+
+
+def _show_page(page: Page, hosting: Hosting, screens: Screens) -> None:
+    url = page.url(hosting.address, hosting.name)
+    screens.add_overlay(hosting, url)
+    is_opened = False
+    while screens.update(None):
+        events = hosting.poll(FRAME_S)
+        if not is_opened and any(isinstance(each, HostChanged) for each in events):
+            is_opened = True
+            open_page(url)
+
+
+def _run_program(command: ClientCommand, hosting: Hosting, screens: Screens, *, reconnects: bool) -> None:
+    assert isinstance(hosting, ScriptHosting)
+    screens.add_overlay(hosting, "")
+    client = hosting.launch_client(command, reconnects=reconnects)
+    try:
+        while not client.has_quit:
+            try:
+                hosting.poll(FRAME_S)
+                if not screens.update(client):
+                    return
+            except KeyboardInterrupt:  # the client has received it too; a second one ends the wait
+                if _wait_for_exit(client):
+                    return
+    finally:
+        client.permit(Permission.NOTHING)
+        _wait_for_exit(client)  # or it would report that its connection has closed
+
+
+def _wait_for_exit(client: LaunchedClient) -> bool:
+    deadline = time.monotonic() + EXIT_WAIT_S
+    while client.is_running and time.monotonic() < deadline:
+        time.sleep(FRAME_S)
+    return not client.is_running

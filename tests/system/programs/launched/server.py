@@ -1,0 +1,38 @@
+"""Counts the clicks of all players, and sends the count to each. The line `end` ends the game."""
+
+import socket
+import threading
+from contextlib import suppress
+
+import failover.hosting
+
+host = failover.hosting.attach()
+world = host.load() or {"clicks": 0}
+connections = set()
+lock = threading.Lock()
+
+
+def count(clicks):
+    with lock:
+        world["clicks"] += clicks
+        host.save(world).result()
+        for each in connections:
+            with suppress(OSError):
+                each.sendall(f"{world['clicks']}\n".encode())
+
+
+def serve(connection):
+    with lock:
+        connections.add(connection)
+    count(0)
+    with connection, suppress(OSError):
+        for line in connection.makefile():
+            if line == "end\n":
+                host.end(f"The game took {world['clicks']} clicks.")
+            else:
+                count(1)
+
+
+listener = socket.create_server(host.address)
+while True:
+    threading.Thread(target=serve, args=listener.accept()[:1], daemon=True).start()
