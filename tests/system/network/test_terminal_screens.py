@@ -1,4 +1,4 @@
-"""The README's game in real terminals on three computers: all that the players read, and the list of games."""
+"""A script's game in real terminals on three computers: all that the players read, and the list of games."""
 
 import os
 import pty

@@ -1,4 +1,4 @@
-"""Runs the README's game with a server script under `failover try`."""
+"""Runs the README's game with a server script, and its version in hosting/saving.md, under `failover try`."""
 
 import re
 import sys
@@ -73,6 +73,35 @@ def gold_of(program, name):
     return [int(each) for each in re.findall(rf"{name}\W+Gold: (\d+)\n", program.output)]
 
 
+def test_no_count_goes_back_in_the_readmes_game_when_the_host_is_killed_and_returns(tmp_path, monkeypatch):
+    monkeypatch.delenv("DISPLAY", raising=False)
+    readme.write_launched_game(tmp_path)
+    names = ("Ada", "Ben", "Cyn")
+
+    def wait_for_more_gold(names):
+        before = {name: max(gold_of(game, name), default=0) for name in names}
+        wait_for(
+            lambda: all(max(gold_of(game, name), default=0) > before[name] + 2 for name in names),
+            lambda: game.output,
+        )
+
+    with Program(sys.executable, "-m", "failover", "try", "play.py", cwd=tmp_path) as game:
+        wait_for_more_gold(names)
+        game.type("k")
+        killed = game.expect(r"Killed (\w+)")[1]
+        wait_for_more_gold(set(names) - {killed})
+        game.type("r")
+        wait_for_more_gold(names)
+        game.type("q")
+        game.finish()
+    for name in names:
+        gold = gold_of(game, name)
+        assert gold == sorted(gold)
+        assert gold.count(0) == 1
+    assert "Traceback" not in game.output
+    assert ".py" not in game.output, "the sample must cause no warning"
+
+
 def test_no_gold_is_lost_or_repeated_when_the_host_is_killed(tmp_path):
     readme.write_script_game(tmp_path)
     with Program(sys.executable, "-m", "failover", "try", "client.py", cwd=tmp_path) as game:
@@ -128,7 +157,7 @@ def test_try_warns_of_a_server_that_never_saves_and_of_an_edit(tmp_path):
     assert game.output.count("has changed") == game.output.count("host.save") == 1
 
 
-def test_the_guides_ending_closes_the_readmes_client_even_if_the_first_server_dies_before_it(tmp_path):
+def test_the_guides_ending_closes_its_client_even_if_the_first_server_dies_before_it(tmp_path):
     readme.write_script_game(tmp_path)
     (sample,) = readme.blocks("docs/hosting/server-script.md")
     (tmp_path / "server.py").write_text(DIE_ONCE + TURNS + sample)

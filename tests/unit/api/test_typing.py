@@ -143,6 +143,8 @@ def test_pyright_accepts_the_examples_and_catches_the_same_mistakes(tmp_path, re
     files = {
         "server.py": readme.SCRIPT_SERVER,
         "client.py": readme.SCRIPT_CLIENT,
+        "gold_server.py": readme.GOLD_SERVER,
+        "gold_play.py": readme.GOLD_PLAY,
         "trio_server.py": readme.TRIO_SERVER,
         "guess.py": readme.GUESS,
         "bumpers/own_server.py": readme.OWN_SERVER,

@@ -1,4 +1,4 @@
-"""`failover pack` finds the server that a game passes to `share_hosting`."""
+"""`failover pack` finds the server and the client that a game names."""
 
 import pytest
 
@@ -33,3 +33,41 @@ def test_the_author_can_name_the_server(tmp_path):
     assert game_recipe(str(script), None, [], server="arena.server").servers == ["arena.server"]
     with pytest.raises(PackError, match=r"cannot find the server's script missing\.py"):
         game_recipe(str(script), None, [], server="missing.py")
+
+
+@pytest.mark.parametrize(
+    "client",
+    ['["ui/main.py", "{port}"]', '("python", Path(__file__).parent / "ui" / "main.py", "{port}")', "CLIENT"],
+)
+def test_the_client_of_launch_and_a_toolkit_are_found(tmp_path, client):
+    script = write_launched_game(tmp_path, client)
+    recipe = game_recipe(str(script), None, [])
+    assert recipe.servers == [(tmp_path / "net" / "main.py").resolve()]
+    assert recipe.clients == [(tmp_path / "ui" / "main.py").resolve()]
+    assert recipe.toolkit == "pygame"
+
+
+def test_a_page_needs_only_the_toolkit_and_other_games_do_not_get_it(tmp_path):
+    script = write_launched_game(tmp_path, '"http://{host}:{port}"')
+    recipe = game_recipe(str(script), None, [])
+    assert (recipe.clients, recipe.toolkit) == ([], "pygame")
+    script.write_text('start_screen("id", server="net/main.py"); rocket.launch(client=7)')
+    assert game_recipe(str(script), None, []).toolkit == ""
+
+
+def test_two_modules_of_the_same_name_are_refused(tmp_path):
+    script = write_launched_game(tmp_path, "CLIENT")
+    for folder in ("net", "ui"):
+        (tmp_path / folder / "protocol.py").write_text("SIZE = 4")
+        (tmp_path / folder / "game.py").write_text(f"NAME = {folder!r}")
+    with pytest.raises(PackError, match="only one module named game; rename"):
+        game_recipe(str(script), None, [])
+
+
+def write_launched_game(folder, client):
+    for name in ("net", "ui"):
+        (folder / name).mkdir()
+        (folder / name / "main.py").write_text(f"print({name!r})")
+    script = folder / "play.py"
+    script.write_text(f'CLIENT = ["ui/main.py", "{{port}}"]\nlaunch("id", server="net/main.py", client={client})')
+    return script

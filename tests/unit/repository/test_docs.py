@@ -17,6 +17,7 @@ MANUAL = sorted({ROOT / "README.md", *DOCS.rglob("*.md")} - GENERATED - set(DOCS
 SAMPLES = {
     "system/shipping/games.py": {"engines/godot": 1, "engines/node": 1, "engines/unity": 1},
     "system/ui/test_screens_guide.py": {"screens": 4},
+    "system/browser/test_launch_guide.py": {"hosting/launch": 2},
     "system/browser/test_guest_manual.py": {"rooms/phones": 4},
     "system/processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
     "system/processes/test_low_level_guides.py": {
@@ -47,7 +48,8 @@ SAMPLES = {
     },
     "system/processes/test_room_physics.py": {"rooms/libraries": 2},  # the first runs in ui/test_room_sprites.py
     "system/processes/test_script_guide.py": {
-        "../README": 3,  # the last: portable/test_readme_programs.py
+        "../README": 4,  # the last: portable/test_readme_programs.py
+        "hosting/saving": 2,
         "hosting/server-script": 1,
     },
     "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},

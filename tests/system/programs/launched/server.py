@@ -1,5 +1,6 @@
-"""Counts the clicks of all players, and sends the count to each. The line `end` ends the game."""
+"""Counts the clicks of all players, and sends the count to each. Some lines are commands."""
 
+import os
 import socket
 import threading
 from contextlib import suppress
@@ -29,6 +30,12 @@ def serve(connection):
         for line in connection.makefile():
             if line == "end\n":
                 host.end(f"The game took {world['clicks']} clicks.")
+            elif line == "pid\n":
+                connection.sendall(f"pid {os.getpid()}\n".encode())
+            elif line == "bye\n":
+                return
+            elif line == "exit\n":
+                os._exit(0)
             else:
                 count(1)
 

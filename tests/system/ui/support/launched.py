@@ -3,11 +3,8 @@
 import re
 from typing import NamedTuple
 
-from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
 from tests.system.ui.support.screen import Window
-
-GAME = ROOT / "tests" / "system" / "programs" / "launched"
 
 
 class Board(NamedTuple):
@@ -42,10 +39,11 @@ def wait_until_without_board(display, name):
     wait_for(lambda: not boards_of(display, name), f"the end of {name}'s board")
 
 
-def wait_until_on_top(window):
+def wait_until_on_top(window, above):
     def is_on_top():
-        order = re.findall(r"0x\w+", window.display.run("xprop", "-root", "_NET_CLIENT_LIST_STACKING"))
+        stacking = window.display.run("xprop", "-root", "_NET_CLIENT_LIST_STACKING")
+        order = [str(int(each, 16)) for each in re.findall(r"0x\w+", stacking)]
         is_hidden = "HIDDEN" in window.display.run("xprop", "-id", window.id, "_NET_WM_STATE")
-        return int(order[-1], 16) == int(window.id) and not is_hidden
+        return order.index(window.id) > order.index(above.id) and not is_hidden
 
     wait_for(is_on_top, f"{window.name}'s window to come to the front")

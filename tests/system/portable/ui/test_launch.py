@@ -1,0 +1,151 @@
+"""`launch` without a window: when it restarts its client, when it quits, and when it asks."""
+
+import os
+import sys
+from contextlib import ExitStack
+
+import psutil
+import pytest
+
+from failover.hosting import saved_games
+from tests.support.waiting import DEADLINE_S
+from tests.system.support.launched import PUPPET, write_play
+from tests.system.support.program import Program
+from tests.system.support.script_game import wait_until_gone
+
+pytestmark = pytest.mark.usefixtures("relaxed_timing")
+
+OFFER = "You are still in the game, but its program, puppet.py, "
+
+
+@pytest.fixture
+def start(tmp_path):
+    with ExitStack() as stack:
+
+        def start(name="Ada", code="", **options):
+            environment = os.environ | {"FAILOVER_ROOMS": str(tmp_path / "rooms" / name[:3]), "PYTHONUTF8": "1"}
+            play = write_play(tmp_path, bind="127.0.0.1", **options)
+            player = stack.enter_context(Program(sys.executable, play, env=environment))
+            player.type(name, code)
+            player.client = next_client(player)
+            return player
+
+        yield start
+
+
+def next_client(player):
+    return psutil.Process(int(player.next_line(r"client started (\d+)")[1]))
+
+
+def connect(player, clicks=0):
+    player.type("connect")
+    player.next_line(f"clicks {clicks}")
+
+
+def server_process(player):
+    player.type("send pid")
+    return psutil.Process(int(player.next_line(r"clicks pid (\d+)")[1]))
+
+
+def test_closing_the_client_quits_and_keeps_the_saved_game(start, tmp_path, monkeypatch):
+    ada = start()
+    connect(ada)
+    ada.type("send click", "exit 0")
+    assert ada.wait(DEADLINE_S) == 0
+    assert OFFER not in ada.output
+    monkeypatch.setenv("FAILOVER_ROOMS", str(tmp_path / "rooms" / "Ada"))
+    assert len(saved_games("org.example.clicks")) == 1
+
+
+def test_a_guest_quits_although_the_server_has_closed_its_connection_first(start):
+    ada = start()
+    ben = start("Ben", ada.expect(r"this ticket: (\S+)")[1])
+    connect(ben)
+    ben.type("send bye", "follow")
+    assert ben.wait(DEADLINE_S) == 0
+    assert OFFER not in ben.output
+
+
+def test_the_player_is_asked_after_a_client_has_failed_or_has_never_connected(start):
+    ada = start()
+    connect(ada)
+    ada.type("exit 3")
+    ada.next_line(f"{OFFER}has failed with exit status 3.")
+    ada.type("/reopen")
+    next_client(ada)
+    ada.type("exit 0")
+    ada.next_line(f"{OFFER}has closed without connecting.")
+    ada.type("/quit")
+    assert ada.wait(DEADLINE_S) == 0
+
+
+@pytest.mark.parametrize("failure", ["kill", "exit"])
+def test_a_client_that_exits_normally_because_its_server_has_failed_is_restarted(start, failure):
+    ada = start()
+    connect(ada)
+    ada.type("send click")
+    ada.next_line("clicks 1")
+    if failure == "exit":
+        ada.type("send exit", "follow")
+    else:
+        server = server_process(ada)
+        ada.type("follow")
+        ada.next_line("client is following")
+        server.kill()
+    next_client(ada)
+    ada.type("", "connect")
+    ada.next_line("clicks 1")
+    assert OFFER not in ada.output
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="Wine cannot suspend a process by its ID")
+def test_an_exit_is_not_a_quit_while_the_hosts_script_is_frozen(start):
+    ada = start(poll_timeout_s=600)
+    ben = start("Ben", ada.expect(r"this ticket: (\S+)")[1])
+    connect(ben)
+    server = server_process(ben)
+    server.suspend()
+    ben.type("exit 0")
+    ben.next_line("Waiting for the server on Ada's computer")
+    server.resume()
+    ben.next_line(f"{OFFER}has closed, possibly because the connection was interrupted.")
+
+
+def test_a_client_that_reconnects_is_not_restarted(start):
+    ada = start(reconnects=True)
+    connect(ada)
+    first = server_process(ada)
+    first.kill()
+    ada.next_line("server has stopped|server.py (was killed|exited)")
+    connect(ada)
+    assert server_process(ada) != first
+    ada.type("exit 0")
+    assert ada.wait(DEADLINE_S) == 0
+    assert ada.output.count("client started") == 1
+
+
+def test_the_client_stays_open_after_the_end(start):
+    ada = start()
+    connect(ada)
+    ada.type("send end")
+    ada.next_line("The game took 0 clicks.")
+    ada.type("still here")
+    ada.next_line("client has read still here")
+    ada.type("exit 1")
+    assert ada.wait(DEADLINE_S) == 0
+    assert OFFER not in ada.output
+
+
+def test_neither_a_client_nor_its_child_outlives_a_killed_launcher(start):
+    ada = start()
+    ada.type("spawn")
+    child = psutil.Process(int(ada.next_line(r"child started (\d+)")[1]))
+    launcher = next(each for each in ada.client.parents() if "play.py" in each.cmdline()[-1])
+    launcher.kill()  # on Windows, `ada` is only the virtual environment's python.exe
+    wait_until_gone([ada.client, child])
+
+
+def test_another_program_gets_the_players_name_as_one_argument(start):
+    name = 'Zoë "{port}" $HOME; & %PATH%'
+    ada = start(name, client=[sys.executable, "-u", *PUPPET, "--name={name}", '{"a": 1}'])
+    assert ascii([f"--name={name}", '{"a": 1}']) in ada.output

@@ -1,0 +1,48 @@
+"""The `client` argument of `launch`."""
+
+import sys
+
+import pytest
+
+from failover import UsageError
+from failover.hosting.script.client_command import find_client
+from failover.ui import launch
+
+ADDRESS = "127.0.0.1", 4321
+
+
+@pytest.fixture(autouse=True)
+def game_folder(tmp_path, monkeypatch):
+    for name in ("board.py", "server.py"):
+        (tmp_path / name).touch()
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.mark.parametrize("interpreter", [[], ["python3"], [sys.executable]], ids=["none", "name", "path"])
+def test_a_script_runs_with_this_interpreter(tmp_path, interpreter):
+    command = find_client([*interpreter, "board.py", "{host}:{port}", "{name}"])
+    expected = [sys.executable, str(tmp_path / "board.py"), "127.0.0.1:4321", "Ada {port}"]
+    assert command.arguments(ADDRESS, "Ada {port}") == expected
+
+
+def test_a_name_stays_text_in_a_url():
+    page = find_client("HTTP://{host}:{port}/?name={name}")
+    assert page.url(ADDRESS, "A&b=/#ë") == "HTTP://127.0.0.1:4321/?name=A%26b%3D%2F%23%C3%AB"
+
+
+@pytest.mark.parametrize(
+    ("client", "message"),
+    [
+        ("board.py {host} {port}", "client must list each argument"),
+        ("board.py", "client must list each argument"),
+        ([], "client must be a list of strings or a URL"),
+        (["board.py", 5555], "client must be a list of strings or a URL"),
+        (["board.py", "localhost", "5555"], "client must contain {port}"),
+        ("http://localhost:8000", "client must contain {port}"),
+        (["bored.py", "{port}"], "cannot find the client's script: there is no .*bored.py"),
+        (["no-such-program", "{port}"], "cannot find the client's program: no-such-program"),
+    ],
+)
+def test_a_mistake_is_explained_before_the_start_screen(client, message):
+    with pytest.raises(UsageError, match=message):
+        launch("org.example.checkers", server="server.py", client=client)
