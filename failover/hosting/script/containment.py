@@ -123,7 +123,7 @@ else:
         with suppress(termios.error):
             cleanup.callback(_restore_terminal, termios.tcgetattr(0))
         pipe = await cleanup.enter_async_context(AsyncExitStack())
-        environment = {"PATH": os.environ.get("PATH", os.defpath)}
+        environment = {"PATH": os.pathsep.join([os.defpath, *os.get_exec_path()])}
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "env": environment}
         reaper, writer = await _start_shell([_TREE_REAPER], quiet, pipe)
 

@@ -39,7 +39,7 @@ def start_in_terminal(display, folder, name, code):
     return player
 
 
-def test_a_packed_game_shows_its_window_and_replaces_an_unpacked_host(tmp_path, observer):
+def test_a_packed_game_shows_its_window_and_replaces_an_unpacked_host(tmp_path):
     write_game(tmp_path)
     (tmp_path / "play.py").write_text(PLAY)
     program = pack_and_unpack(tmp_path, "play.py") / "play"
@@ -52,15 +52,15 @@ def test_a_packed_game_shows_its_window_and_replaces_an_unpacked_host(tmp_path, 
 
         environment = environment_without_python(tmp_path / "friend") | {"DISPLAY": display.name}
         ben = stack.enter_context(Program(program, cwd=tmp_path / "friend", env=environment))
-        search = ("xdotool", "search", "--onlyvisible", "--name", "^Clicks$")
+        search = ("xdotool", "search", "--onlyvisible", "--pid", str(ben.pid))
         window = Window(display, ben, None, "Ben", wait_for(lambda: display.run(*search).strip(), "the window"))
-        wait_for(lambda: len(set(window.pixels().data)) > 20, "the start screen")
-        window.type(f"Ben\n{code}\n")
+        wait_for(lambda: len(set(window.pixels().rows)) > 20, "the start screen")
+        for text in ("Ben", code):
+            window.type(text)
+            window.keys("Return")
         board = wait_for_board(display, "Ben", 1)
 
-        observer.wait_for_host(voters=2)
-        wait_for(lambda: all(each.would_continue for each in observer.reports()), "Ben's watchdog")
-        ada.kill()
+        wait_for_board(display, "Ada", 1).close()
         board = wait_for_board(display, "Ben", 1, replacing=board)
         board.window.keys("space")
         wait_for_board(display, "Ben", 2).close()

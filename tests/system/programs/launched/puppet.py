@@ -11,9 +11,13 @@ print("client started", os.getpid(), ascii(sys.argv[3:]))
 while line := sys.stdin.buffer.raw.readline().decode():  # a buffer would take the lines of its successors
     command, _, argument = line.strip().partition(" ")
     if command == "connect":
-        connection = socket.create_connection((sys.argv[1], int(sys.argv[2])))
-        replies = connection.makefile()
-        print("clicks", replies.readline().strip())
+        clicks = ""
+        while not clicks:  # the library closes each connection while there is no server
+            connection = socket.create_connection((sys.argv[1], int(sys.argv[2])))
+            replies = connection.makefile()
+            with suppress(OSError):
+                clicks = replies.readline().strip()
+        print("clicks", clicks)
     elif command == "send":
         connection.sendall(f"{argument}\n".encode())
         print("clicks", replies.readline().strip())
