@@ -31,6 +31,13 @@ class Transient:
 
 
 @dataclass(frozen=True)
+class Transients:
+    """The result of `transient` for several names."""
+
+    entries: tuple[Transient, ...]
+
+
+@dataclass(frozen=True)
 class Stored:
     """The result of `stored`."""
 
@@ -53,7 +60,7 @@ class Static:
     name: str
 
 
-Declaration = TypeAdapter | Transient | Stored | RoomClock | Static
+Declaration = TypeAdapter | Transient | Transients | Stored | RoomClock | Static
 
 
 def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
@@ -72,7 +79,7 @@ def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any
 
 
 def transient(
-    owner: type[T] | ModuleType, name: str, /, *, rebuild: Callable[[T], object] | None = None
+    owner: type[T] | ModuleType, name: str, /, *others: str, rebuild: Callable[[T], object] | None = None
 ) -> object:
     """Return an entry for `Game.state_types` that leaves an attribute out of the state, such as a sprite's image.
 
@@ -81,6 +88,7 @@ def transient(
     Args:
         owner: The class, which includes its subclasses. For a global variable that is only a cache, the module.
         name: The name of the attribute.
+        others: Further names.
         rebuild: Receives each object once the whole state is loaded, and returns the attribute's value. It runs
             for every new view, and also in the room's own thread, so it should return cached images. If it raises
             an exception, a real room logs that and continues.
@@ -91,7 +99,10 @@ def transient(
         )
     if rebuild is not None and not (callable(rebuild) and isinstance(owner, type)):
         raise UsageError(f"rebuild must be a function that receives an instance of a class, got {rebuild!r}")
-    return Transient(owner, name, rebuild)
+    if not all(isinstance(each, str) for each in others):
+        raise UsageError(f"transient takes attribute names, and a function only as rebuild=..., got {others!r}")
+    entries = tuple(Transient(owner, each, rebuild) for each in (name, *others))
+    return Transients(entries) if others else entries[0]
 
 
 def stored(owner: type | ModuleType, /, *names: str) -> object:

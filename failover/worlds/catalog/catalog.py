@@ -22,7 +22,7 @@ from failover.worlds.catalog.foreign import foreign_codecs
 from failover.worlds.catalog.kinds import Kind, codec_for
 from failover.worlds.catalog.modules import GameModules, with_submodules
 from failover.worlds.catalog.type_codecs import CONTAINERS, TypeCodec, value_codec
-from failover.worlds.declarations import Declaration, RoomClock, Static, Stored, Transient, TypeAdapter
+from failover.worlds.declarations import Declaration, RoomClock, Static, Stored, Transient, Transients, TypeAdapter
 from failover.worlds.format import ATOMS, FormName
 
 _STANDARD = (collections.Counter, collections.ChainMap, collections.UserDict, collections.UserList, bool)
@@ -169,6 +169,8 @@ class Catalog:
             self.codecs[entry.cls] = _adapter_codec(entry)
         elif isinstance(entry, Transient):
             self.transients.append(entry)
+        elif isinstance(entry, Transients):
+            self.transients += entry.entries
         elif isinstance(entry, Stored):
             self.stored.append(entry)
         elif isinstance(entry, Static):

@@ -210,6 +210,15 @@ def test_sprites_keep_their_groups_and_get_their_images_back(model):
     assert (type(view.paddle), view.paddle.bottom, view.paddle.world) == (model.Paddle, 6, view)
 
 
+def test_transient_takes_several_names(model):
+    room, run = local(model, transient(model.World, "first", "second"))
+    run("world.first = world.second = open; world.third = 3")
+    view = room.view(0)
+    assert (view.first, view.second, view.third) == (None, None, 3)
+    with pytest.raises(UsageError, match="only as rebuild="):
+        transient(model.World, "first", list)
+
+
 def test_a_failing_rebuild_fails_a_test_but_is_only_logged_in_a_real_room(model, caplog):
     broken = transient(model.Unit, "health", rebuild=lambda unit: 1 / 0)
     with pytest.raises(UsageError, match=r"Unit\.health cannot be rebuilt: ZeroDivisionError"):
