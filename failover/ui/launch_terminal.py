@@ -21,6 +21,8 @@ class TerminalScreens:
         self._hosting: Hosting
         self._overlay: Overlay
         self._is_interactive = sys.stdin is not None and sys.stdin.isatty()
+        self._is_inviting = False
+        """Whether the client is held back, because it might clear the code off the screen."""
         if has_program:
             with suppress(AttributeError, OSError):  # the client cannot inherit the stream, as in IDLE
                 _keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
@@ -36,13 +38,20 @@ class TerminalScreens:
         self._overlay = Overlay(hosting)
         if url:
             _write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
-        elif hosting.code and hosting.code != hosting.ticket and not is_tryout():  # `/ticket` cannot be typed
-            _write(f"If the code does not work, others can join with this ticket: {hosting.ticket}")
+        elif len(hosting.computers) == 1 and not is_tryout():
+            if hosting.code != hosting.ticket:  # `/ticket` cannot be typed later
+                _write(f"If the code does not work, others can join with this ticket: {hosting.ticket}")
+            self._is_inviting = self._is_interactive and _keyboard.shared is not None
+        if self._is_inviting:
+            _write("The game opens when another player has joined, or when you press Enter.")
 
     def update(self, client: LaunchedClient | None) -> bool:
         """See `Screens`."""
         prompt = self._overlay._transcript.prompt  # a prompt that does not last is never printed
         is_asking = prompt is not None and prompt.is_urgent and bool(prompt.choices)
+        if self._is_inviting:
+            self._is_inviting = len(self._hosting.computers) <= 1 and not self._overlay.lines()
+        is_asking |= self._is_inviting
         if client is not None:
             if not is_asking:
                 self._set_reading(False)

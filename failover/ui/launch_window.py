@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import os
+import sys
 import time
 from dataclasses import replace
 from functools import partial
@@ -46,6 +47,8 @@ class Window(Protocol):
 
 def open_window(title: str, theme: Theme) -> WindowScreens | None:
     """Return None if no toolkit is installed, or if there is no desktop, as over SSH."""
+    if sys.platform == "linux" and not (os.environ.get("DISPLAY") or os.environ.get("WAYLAND_DISPLAY")):
+        return None  # SDL would print an error
     os.environ.setdefault("PYGAME_HIDE_SUPPORT_PROMPT", "1")
     theme = replace(theme, scale=SCALE * theme.scale)
     for toolkit in TOOLKITS:

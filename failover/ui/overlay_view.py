@@ -236,6 +236,8 @@ class OverlayView(Screen):
         key_width = style.width_of(key, 11) + 14
         width = 32 + code_width + style.width_of(host, SMALL_SIZE) + key_width + 6
         warning = state.prompt.text if state.prompt is not None and not state.prompt.is_urgent else ""
+        if self.caption:  # the list of players has it
+            warning = ""
         card = CardBuilder(style, max(width, 280) if warning else width, padding=6)
         dot = theme.good if state.host_name and state.prompt is None else theme.warning
         card.add_box(Rect(10, 11, 8, 8), dot, radius=4)

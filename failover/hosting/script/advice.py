@@ -47,12 +47,13 @@ class Advice:
         """Report the next failure again, because the author is waiting to see whether the edit has helped."""
         self._failure = ""
 
-    def review(self, server: Server, world: bytes | None) -> None:
+    def review(self, server: Server, world: bytes | None, player_count: int) -> None:
         """Warn about a running server. Call this in every step."""
         for mistake in server.process.mistakes.values():
             if mistake.kind != "child":  # a helper may simply be faster, so this only explains a timeout
                 self._warn(mistake.kind, f"{self._name} {mistake.text}")
-        if server.end is not None and (self._unsaved_s or server.end.has_had_players):
+        # A server whose only player is waiting for an opponent may have nothing to save.
+        if server.end is not None and (self._unsaved_s or (server.end.has_had_players and player_count > 1)):
             self._unsaved_s += STEP_S
         if self._unsaved_s >= UNSAVED_S and world == NO_WORLD and not server.has_saved:
             self._warn("unsaved", self._describe_missing_save())

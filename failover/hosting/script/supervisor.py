@@ -391,7 +391,7 @@ class Supervisor(OwnServer):
         fault = self._life.step(STEP_S, self._epoch, is_paused=is_paused)
         if self._server is not None:
             self._server.step(STEP_S)
-            self._advice.review(self._server, self._role.link.world)
+            self._advice.review(self._server, self._role.link.world, len(self._role.link.people))
             fault = fault or self._server.find_fault(self._freeze_timeout_s)
         if fault:
             causes = self._process.mistakes.values() if self._life.phase is Phase.STARTING else ()

@@ -149,6 +149,9 @@ def start_in_terminal(lan, tmp_path, relaxed_timing):
             command = (*lan.inside(NAMES.index(name))[:4], sys.executable, play)
             terminal = stack.enter_context(Terminal(*command, env=environment))
             terminal.press(f"{name}\n{code}\n")
+            if not code:
+                terminal.next_line("The game opens when")
+                wait_for(lambda: terminal.press("\n") or "client started" in terminal.output, "the client")
             terminal.next_line("client started")
             return terminal
 

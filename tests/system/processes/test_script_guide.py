@@ -1,17 +1,43 @@
 """Runs the README's game with a server script, and its version in hosting/saving.md, under `failover try`."""
 
 import re
+import socket
 import sys
 
 import pytest
 
 from tests.support import readme
-from tests.support.waiting import wait_for
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.inline_script import ATTACH, SERVE, write_script
 from tests.system.support.program import Program
+from tests.system.support.script_game import ScriptGame, wait_until_hosting
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
+JOIN, ENDING = readme.blocks("docs/hosting/server-script.md")
+BEFORE_JOIN = """
+import socket, threading
+from contextlib import suppress
+import failover.hosting
+
+host = failover.hosting.attach()
+lock = threading.Lock()
+"""
+AFTER_JOIN = """
+def serve(connection):
+    seat = join(connection)
+    for line in connection.makefile():
+        with lock:
+            world["moves"].append(f"{seat} plays {line.strip()}")
+            host.save(world).result()
+            for each in range(len(world["seats"])):
+                send(each, world["moves"][-1])
+
+
+listener = socket.create_server(host.address)
+while True:
+    threading.Thread(target=serve, args=listener.accept()[:1], daemon=True).start()
+"""
 DIE_ONCE = """
 import os
 from pathlib import Path
@@ -159,8 +185,7 @@ def test_try_warns_of_a_server_that_never_saves_and_of_an_edit(tmp_path):
 
 def test_the_guides_ending_closes_its_client_even_if_the_first_server_dies_before_it(tmp_path):
     readme.write_script_game(tmp_path)
-    (sample,) = readme.blocks("docs/hosting/server-script.md")
-    (tmp_path / "server.py").write_text(DIE_ONCE + TURNS + sample)
+    (tmp_path / "server.py").write_text(DIE_ONCE + TURNS + ENDING)
     with Program(sys.executable, "-m", "failover", "try", "--players", "2", "client.py", cwd=tmp_path) as game:
         for name in ("Ada", "Ben"):
             game.expect(rf"(?s){name} \| Turn 3 wins\.\n.*{name} exited with status 0")
@@ -170,6 +195,27 @@ def test_the_guides_ending_closes_its_client_even_if_the_first_server_dies_befor
     assert (tmp_path / "died").exists()
     assert game.output.count("Turn 3 wins.") == 4
     assert "is the host" not in game.output[since:]
+
+
+def test_the_guides_join_gives_a_returner_the_same_seat_and_all_moves(tmp_path):
+    server = tmp_path / "server.py"
+    server.write_text(BEFORE_JOIN + JOIN + AFTER_JOIN)
+
+    def play(player, move, line_count):
+        with socket.create_connection(player.address, DEADLINE_S) as connection, connection.makefile() as lines:
+            connection.sendall(f"{move}\n".encode())
+            return [lines.readline().strip() for _ in range(line_count)]
+
+    with ScriptGame(server=str(server), bind="127.0.0.1") as game:
+        ada = game.start("Ada")
+        ben = game.start("Ben")
+        wait_until_hosting(ada, ben)
+        assert play(ada, "e4", 2) == ["seat 0", "0 plays e4"]
+        assert play(ben, "e5", 3) == ["seat 1", "0 plays e4", "1 plays e5"]
+        since = len(ben.output)
+        ada.kill()
+        ben.expect("Ben is now the host", since)
+        assert play(ben, "d5", 4) == ["seat 1", "0 plays e4", "1 plays e5", "1 plays d5"]
 
 
 def test_a_client_that_forks_sees_its_connection_close(tmp_path):

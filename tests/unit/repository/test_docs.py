@@ -50,7 +50,7 @@ SAMPLES = {
     "system/processes/test_script_guide.py": {
         "../README": 4,  # the last: portable/test_readme_programs.py
         "hosting/saving": 2,
-        "hosting/server-script": 1,
+        "hosting/server-script": 2,
     },
     "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},
 }
