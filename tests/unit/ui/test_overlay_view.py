@@ -80,6 +80,12 @@ def window():
     return Window()
 
 
+def test_a_window_without_a_game_shows_a_warning_once(window):
+    window.view.caption = "The game runs beside this window."
+    window.ask(text="Ben has left.", is_urgent=False)
+    assert text_of(window.view).count("Ben has left.") == 1
+
+
 def test_the_games_keys_never_make_a_choice(window):
     window.ask("wait", "alone")
     window.wait(5)
