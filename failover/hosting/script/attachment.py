@@ -309,7 +309,8 @@ class _ChildHost(ServerHost):
         if not isinstance(address, tuple | list) or len(address) < 2:
             raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
         self._check_process("player_at")
-        port = address[1] if address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") else 0
+        is_local = address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") and str(address[1]).isdecimal()
+        port = int(address[1]) if is_local else 0  # REMOTE_PORT is a string in most WSGI servers
         player = self._by_port.get(port)
         if player is None and port in self._forgotten_ports:
             raise PermissionError(

@@ -142,7 +142,7 @@ def test_player_at_explains_that_a_connection_has_closed_long_ago(start):
             first.append(address)
             with connection:
                 try:
-                    outcome = host.player_at(first[0]).name
+                    outcome = host.player_at((first[0][0], str(first[0][1]))).name  # as under WSGI
                 except PermissionError as error:
                     outcome = str(error)
                 connection.sendall(json.dumps(outcome).encode() + b"\\n")
