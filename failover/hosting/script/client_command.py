@@ -14,7 +14,7 @@ from urllib.parse import quote
 
 from failover import UsageError
 from failover.hosting.script import browser
-from failover.hosting.script.command import find_command, is_script, module_arguments, search_paths
+from failover.hosting.script.command import find_command, helper_arguments, is_script, search_paths
 from failover.node.hosting.watchdog_command import is_packed
 
 EXAMPLES = '["board.py", "{host}", "{port}"] or "http://{host}:{port}"'
@@ -70,7 +70,7 @@ def find_client(client: object) -> ClientCommand | Page:
 
 def open_page(url: str) -> None:
     """Open a URL in the player's browser, if there is one, without waiting."""
-    start = module_arguments(browser.__name__) if is_packed() else (sys.executable, "-P", browser.__file__)
+    start = helper_arguments(browser)
     null = subprocess.DEVNULL
     opener = subprocess.Popen([*start, url], stdin=null, stdout=null, stderr=null, start_new_session=True)  # noqa: S603
     threading.Thread(target=opener.wait, name="failover browser", daemon=True).start()

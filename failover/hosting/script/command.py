@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from pathlib import Path, PureWindowsPath
+from types import ModuleType
 from typing import Literal
 
 from failover import UsageError
@@ -98,6 +99,11 @@ def module_arguments(module: str) -> tuple[str, ...]:
             "a packaged game cannot start its server unless its main script first calls failover.freeze_support()"
         )
     return executable, SERVER_ARGUMENT, module
+
+
+def helper_arguments(module: ModuleType) -> tuple[str, ...]:
+    """Return the command that runs one of the library's files as a script."""
+    return module_arguments(module.__name__) if is_packed() else (sys.executable, "-P", str(module.__file__))
 
 
 def _packed_arguments(text: str, role: Role) -> tuple[str, ...]:

@@ -95,25 +95,21 @@ if sys.platform == "win32":
         return process
 
 else:
+    import itertools
     import signal
     import termios
 
+    from failover.hosting.script import reaper
+    from failover.hosting.script.command import helper_arguments
+
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
-    _TREE_REAPER = """
-        end() {
-            kill -s STOP "$1"
-            for child in $(pgrep -P "$1" -g "$group"); do end "$child"; done
-            kill -s KILL "$1"
-        }
-        read -r pid group && { read -r _; end "$pid"; }
-    """
-    """Does the same for a process that must stay in the terminal's group, which may also hold the user's shell."""
     _LEAVE_FULL_SCREEN = b"\x1b[?1049l\x1b[?1000l\x1b[?25h\x1b[0m"
     """Restores the main screen, the mouse, the cursor and the colors."""
+    _numbers = itertools.count()
 
     async def _start_detached(arguments: Sequence[str], options: Options, cleanup: AsyncExitStack) -> trio.Process:
-        process, _ = await _start_shell([_REAPER, "sh", *arguments], options, cleanup)
+        process, _ = await _start_with_pipe(["/bin/sh", "-c", _REAPER, "sh", *arguments], options, cleanup)
         cleanup.callback(_kill_group, process.pid)  # the shell cannot, if the whole group is stopped
         return process
 
@@ -123,37 +119,35 @@ else:
         with suppress(termios.error):
             cleanup.callback(_restore_terminal, termios.tcgetattr(0))
         pipe = await cleanup.enter_async_context(AsyncExitStack())
-        environment = {"PATH": os.pathsep.join([os.defpath, *os.get_exec_path()])}
-        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL, "env": environment}
-        reaper, writer = await _start_shell([_TREE_REAPER], quiet, pipe)
+        mark = f"{os.getpid()}-{next(_numbers)}"
+        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        helper, writer = await _start_with_pipe([*helper_arguments(reaper), mark, str(os.getsid(0))], quiet, pipe)
 
         async def stop() -> None:
             with trio.move_on_after(EXIT_TIMEOUT_S, shield=True):
-                if process.poll() is not None:  # another process may get its ID
-                    reaper.kill()
                 await pipe.aclose()
-                await reaper.wait()
-                process.kill()
+                await helper.wait()
+            process.kill()
 
-        process = await trio.lowlevel.open_process(arguments, **options)
+        marked: Options = {"env": {**options.get("env", os.environ), reaper.VARIABLE: mark}}
+        process = await trio.lowlevel.open_process(arguments, **options | marked)
         cleanup.push_async_callback(stop)
-        os.write(writer, f"{process.pid} {os.getpgrp()}\n".encode())
+        os.write(writer, f"{process.pid}\n".encode())
         return process
 
-    async def _start_shell(
+    async def _start_with_pipe(
         arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
     ) -> tuple[trio.Process, int]:
-        """Return a shell in a new session, and the pipe to its standard input, which only this process holds."""
+        """Return a process in a new session, and the pipe to its standard input, which only this one holds."""
         reader, writer = os.pipe()
         cleanup.callback(os.close, writer)
         inherited_files.close_on_fork(writer)
         cleanup.callback(inherited_files.unregister, writer)
         try:
-            command = ["/bin/sh", "-c", *arguments]
-            shell = await trio.lowlevel.open_process(command, stdin=reader, start_new_session=True, **options)
+            process = await trio.lowlevel.open_process(arguments, stdin=reader, start_new_session=True, **options)
         finally:
             os.close(reader)
-        return shell, writer
+        return process, writer
 
     def _restore_terminal(modes: list[Any]) -> None:
         """A killed process cannot undo what curses or readline has changed."""

@@ -137,6 +137,7 @@ KNOW_THE_WORLD = {
         "hosting/script/attachment",
         "hosting/script/descendants",
         "hosting/script/listeners",
+        "hosting/script/reaper",
         "hosting/script/reports",
         "ui/launcher",
         "ui/launching",

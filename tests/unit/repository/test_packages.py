@@ -32,7 +32,7 @@ ORDERS = {
     " handle script_handle opening __init__",
     "failover.hosting.carrier": "packets outbox channel loopback pipe tunnel callers origins client_end ports"
     " server_end __init__",
-    "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command"
+    "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command reaper"
     " containment output process server dialer phases readiness advice ending browser client_command client"
     " supervisor __init__",
     "failover.ui": "launcher start_model overlay_model transcript shared_input terminal theme layout screen"

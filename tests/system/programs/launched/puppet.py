@@ -7,6 +7,8 @@ import subprocess
 import sys
 from contextlib import suppress
 
+OWN_GROUP = {} if sys.platform == "win32" else {"process_group": 0}  # as under `timeout`
+
 print("client started", os.getpid(), ascii(sys.argv[3:]))
 while line := sys.stdin.buffer.raw.readline().decode():  # a buffer would take the lines of its successors
     command, _, argument = line.strip().partition(" ")
@@ -29,7 +31,7 @@ while line := sys.stdin.buffer.raw.readline().decode():  # a buffer would take t
     elif command == "exit":
         os._exit(int(argument))
     elif command == "spawn":
-        child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(600)"])
+        child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(600)"], **OWN_GROUP)
         print("child started", child.pid)
     elif command == "raw":
         import tty

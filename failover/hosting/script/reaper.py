@@ -1,0 +1,47 @@
+"""Kills a client and its descendants once the launcher closes this script's standard input, or is killed.
+
+The client must stay in the terminal's process group, which may also hold the user's shell. Its descendants are
+therefore recognized by an environment variable, which they keep after their parent has exited. One that has
+started a session of its own is spared, as the browser from `webbrowser` is.
+
+The arguments are the variable's value and the session's ID. The input is the client's process ID.
+"""
+
+import os
+import sys
+from contextlib import suppress
+
+import psutil
+
+VARIABLE = "_FAILOVER_CLIENT"
+
+if sys.platform != "win32":
+
+    def reap(mark: str, session: int) -> None:
+        """Wait for the end of the input, and then kill the processes."""
+        stopped: set[psutil.Process] = set()
+        clients = set()
+        for line in sys.stdin:
+            with suppress(psutil.Error):  # a program can overwrite its environment, as Electron does
+                clients.add(psutil.Process(int(line)))
+        while running := _find(mark, session, clients | stopped) - stopped:
+            for process in running:
+                with suppress(psutil.Error):
+                    process.suspend()  # so that it starts no further children
+            stopped |= running
+        for process in stopped:
+            with suppress(psutil.Error):
+                process.kill()
+
+    def _find(mark: str, session: int, known: set[psutil.Process]) -> set[psutil.Process]:
+        found = set()
+        for process in psutil.process_iter():
+            with suppress(OSError, psutil.Error):
+                if os.getsid(process.pid) != session:
+                    continue
+                if process in known or process.parent() in known or process.environ().get(VARIABLE) == mark:
+                    found.add(process)
+        return found
+
+    if __name__ == "__main__":
+        reap(sys.argv[1], int(sys.argv[2]))
