@@ -72,6 +72,11 @@ class MemberInternals:
         return self._parts.continuation
 
     @property
+    def promise_s(self) -> float:
+        """See `Timing`."""
+        return self._parts.context.settings.timing.promise_s
+
+    @property
     def storage_error(self) -> str:
         """See `Status.storage_error`."""
         return self._parts.lifecycle.storage_error

@@ -89,6 +89,11 @@ class Channel:
         self._highest_at = now
         self._ack_at = now
 
+    @property
+    def unacknowledged_since(self) -> float:
+        """When the oldest segment that awaits its acknowledgment was first sent, or infinity."""
+        return next((each.first_sent_at for each in self._unacknowledged.values()), math.inf)
+
     def on_path_change(self) -> None:
         """Discard the round-trip times, because the tunnel has switched to or from a relay."""
         self._congestion.on_path_change()

@@ -61,7 +61,9 @@ class ClientEnd:
         self.refused_at = -math.inf
         """When the current server last refused a connection, unless it has accepted one since."""
         self.contact_count = 0
-        """How many connections the current server has accepted, plus the datagrams that were sent to it."""
+        """How many connections the current server has accepted, plus the datagrams that it has sent."""
+        self.drop_count = 0
+        """How many connections a server has closed before the client did."""
         self._origins = origins
         self._is_turning_away = False
         self._changed = Signal()
@@ -159,6 +161,7 @@ class ClientEnd:
                 self.refused_at = -math.inf if pipe.is_accepted else trio.current_time()
                 self.contact_count += pipe.is_accepted
                 await pipe.run(sock, check.allows)
+            self.drop_count += pipe.has_peer_closed_first and not tunnel.is_closed
             if pipe.is_accepted or not tunnel.is_closed:
                 break
         if check.refused:
@@ -175,7 +178,6 @@ class ClientEnd:
                 if flow is None:
                     self._warn(OTHER_USER)
                 elif self.tunnel is not None and not self.tunnel.is_closed:
-                    self.contact_count += 1
                     self.tunnel.send_datagram(flow.number, data)
 
     def _flow_for(self, caller: Endpoint) -> _Flow | None:
@@ -193,6 +195,7 @@ class ClientEnd:
     def _on_datagram(self, number: int, data: bytes) -> None:
         caller = next((caller for caller, flow in self._flows.items() if flow.number == number), None)
         if caller is not None and self._flow_for(caller) is not None:
+            self.contact_count += 1
             with suppress(OSError):  # the client's buffer is full, or the datagram is too large
                 self._pair.udp.sendto(data, caller)
 

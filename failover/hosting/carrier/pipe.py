@@ -36,6 +36,7 @@ class Pipe:
         self.is_reset = False
         """Whether the other end has closed the connection."""
         self.has_read_all = False
+        self.has_peer_closed_first = False
         self._send = send
         self._socket: socket.socket | None = None
         self._reading = trio.CancelScope()
@@ -69,6 +70,7 @@ class Pipe:
             self.is_accepted = True
             self._answered.set()
         else:
+            self.has_peer_closed_first |= not self.has_read_all
             self._has_peer_finished = True
             self._arrived.notify()
             if frame.kind is Kind.RESET:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -53,6 +54,11 @@ class Tunnel(ABC):
         self._outbox = Outbox()
         self._reassembly = Reassembly()
         self._connections = itertools.count(1)
+
+    @property
+    def unacknowledged_since(self) -> float:
+        """See `Channel`."""
+        return math.inf
 
     def add_pipe(self, connection: int | None = None) -> Pipe:
         """Create a connection's end, with a new number unless the other end has chosen one."""
@@ -162,6 +168,11 @@ class RemoteTunnel(Tunnel):
     def is_slow(self) -> bool:
         """Whether the game sends more than the link carries, in either direction."""
         return self._channel.is_slow or self._is_peer_slow
+
+    @property
+    def unacknowledged_since(self) -> float:
+        """See `Channel`."""
+        return self._channel.unacknowledged_since
 
     async def run(self) -> None:
         """Retransmit and acknowledge, until the tunnel is closed."""

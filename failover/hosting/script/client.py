@@ -1,14 +1,15 @@
 """Runs the client of `launch` once for each server, and decides what its exit means.
 
 Many clients exit in the same way when the player closes them and when their connection closes. An exit is
-therefore a quit only if its status is 0, the client has connected, its server has not stalled, and that server
-answers a probe afterward. If the server is gone, the client starts again with the next one. In any other case, the
-player decides.
+therefore a quit only if its status is 0, the client has connected, and its server has neither stalled nor closed
+the connection, and answers a probe promptly afterward. If the server is gone, the client starts again with the
+next one. In any other case, the player decides.
 """
 
 from __future__ import annotations
 
 import enum
+import math
 import signal
 from collections.abc import Callable
 from contextlib import suppress
@@ -27,6 +28,8 @@ from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 PROBE_TIMEOUT_S = 2.0
+SHORT_STALL_MEMORY_S = 1.0
+"""Wi-Fi has many short stalls, so one counts only if the client exits this soon after it."""
 CTRL_C_STATUSES = (-signal.SIGINT, 128 + signal.SIGINT, 0xC000013A)
 """How a process that Ctrl+C has ended appears on POSIX, under a shell script or Java, and on Windows."""
 
@@ -47,6 +50,7 @@ class LaunchedClient:
     Args:
         changed: Notified of each new tunnel, and at least at each of the supervisor's steps.
         is_stalled: Returns whether the traffic of an open tunnel is being held up.
+        late_s: An answer that takes this long reveals a shorter stall, on which the client may have timed out.
     """
 
     def __init__(
@@ -59,6 +63,7 @@ class LaunchedClient:
         *,
         reconnects: bool,
         is_stalled: Callable[[], bool],
+        late_s: float,
     ) -> None:
         self.is_running = False
         self.has_quit = False
@@ -71,12 +76,16 @@ class LaunchedClient:
         self._token = token
         self._reconnects = reconnects
         self._is_stalled = is_stalled
+        self._late_s = late_s
         self._permission = Permission.NOTHING
 
         # These describe the latest process and its latest server.
         self._tunnel: Tunnel
         self._earlier_contacts = 0
+        self._earlier_drops = 0
+        self._has_connected = False
         self._has_stalled = False
+        self._short_stall_at = -math.inf
 
     def permit(self, permission: Permission) -> None:
         """Let the client start, or end it. `is_running` follows a moment later."""
@@ -94,6 +103,7 @@ class LaunchedClient:
                 continue
             self._tunnel = tunnel
             self._earlier_contacts = self._client_end.contact_count
+            self._earlier_drops = self._client_end.drop_count
             self._has_stalled = False
             self.is_running = True
             try:
@@ -117,6 +127,7 @@ class LaunchedClient:
             ):
                 nursery.start_soon(self._follow_server, nursery.cancel_scope)
                 status = await process.wait()
+                self._has_connected = self._client_end.contact_count > self._earlier_contacts
                 nursery.cancel_scope.cancel()
         return status
 
@@ -128,8 +139,11 @@ class LaunchedClient:
                     break
                 self._tunnel = tunnel
                 self._earlier_contacts = 0
+                self._earlier_drops = self._client_end.drop_count
                 self._has_stalled = False
             self._has_stalled |= self._is_stalled()
+            if trio.current_time() >= self._tunnel.unacknowledged_since + self._late_s:
+                self._short_stall_at = trio.current_time()
             await self._changed.wait()
         process_scope.cancel()
 
@@ -137,7 +151,7 @@ class LaunchedClient:
         if status in CTRL_C_STATUSES:
             self.has_quit = True
             return
-        has_connected = self._client_end.contact_count > self._earlier_contacts
+        self._has_stalled |= trio.current_time() < self._short_stall_at + SHORT_STALL_MEMORY_S
         has_answer = await self._probe()
         if self._tunnel.is_closed:
             return
@@ -145,13 +159,15 @@ class LaunchedClient:
             self._make_offer("has closed, possibly because the connection was interrupted")
         elif status != 0:
             self._make_offer(f"has failed with exit status {status}" if status > 0 else "has crashed")
-        elif not has_connected:
+        elif not self._has_connected:
             self._make_offer("has closed without connecting")
+        elif self._client_end.drop_count == self._earlier_drops + 1:  # more are normal, as with HTTP
+            self._make_offer("has closed after the server ended its connection")
         else:
             self.has_quit = True
 
     async def _probe(self) -> bool:
-        """Return whether the server answers. A tunnel can outlast its server by seconds."""
+        """Return whether the server answers promptly. A tunnel can outlast its server by seconds."""
         answered = trio.Event()
 
         def on_answer() -> None:
@@ -160,11 +176,12 @@ class LaunchedClient:
 
         self._tunnel.on_probe = on_answer
         self._tunnel.send(PROBE)
+        late_at = trio.current_time() + self._late_s
         with trio.move_on_after(PROBE_TIMEOUT_S):
             while not answered.is_set() and not self._tunnel.is_closed:
                 await self._changed.wait()
+        has_answer = answered.is_set() and trio.current_time() < late_at
         # Wait for the outcome of an outage, which the prompt explains meanwhile.
-        has_answer = answered.is_set()
         while not answered.is_set() and not self._tunnel.is_closed and self._is_stalled():
             await self._changed.wait()
         return has_answer

@@ -100,6 +100,7 @@ class Supervisor(OwnServer):
             self._token,
             reconnects=reconnects,
             is_stalled=lambda: self._role.link.is_paused or self._silent_s >= SILENT_S,
+            late_s=MemberInternals(self._role.link.member).promise_s / 3,  # 0.27 s by default
         )
 
         def start() -> None:

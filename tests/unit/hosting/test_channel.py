@@ -300,6 +300,19 @@ def test_the_drain_after_a_stall_does_not_last_as_long_as_the_stall():
     assert max(push_states(network, pairs, 5_000, 44)) < 1.5 + 0.1
 
 
+def test_an_outage_is_dated_from_the_first_transmission():
+    network = Network()
+    wire = Wire(random.Random(0), loss=1.0)
+    sender, _ = network.connect(wire, Wire(random.Random(0)))
+    for _ in range(2):
+        sender.outbox.add(Frame(Kind.DATA, 1, b"move"))
+        network.run(1)
+    assert sender.channel.unacknowledged_since == 0.0
+    wire.loss = 0.0
+    network.run(5)
+    assert sender.channel.unacknowledged_since == math.inf
+
+
 def test_the_rate_is_bounded_on_a_fast_link():
     network = Network()
     wire = Wire(random.Random(3), 0.001)

@@ -57,13 +57,27 @@ def test_closing_the_client_quits_and_keeps_the_saved_game(start, tmp_path, monk
     assert len(saved_games("org.example.clicks")) == 1
 
 
-def test_a_guest_quits_although_the_server_has_closed_its_connection_first(start):
+def test_a_guest_is_asked_if_the_server_has_ended_the_clients_connection(start):
     ada = start()
     ben = start("Ben", ada.expect(r"this ticket: (\S+)")[1])
     connect(ben)
     ben.type("send bye", "follow")
+    ben.next_line(f"{OFFER}has closed after the server ended its connection.")
+    ben.type("/reopen")
+    next_client(ben)
+    connect(ben)
+    ben.type("exit 0")
     assert ben.wait(DEADLINE_S) == 0
-    assert OFFER not in ben.output
+
+
+def test_a_client_that_connects_for_each_request_quits(start):
+    ada = start()
+    for _ in range(2):
+        connect(ada)
+        ada.type("send bye")
+    ada.type("exit 0")
+    assert ada.wait(DEADLINE_S) == 0
+    assert OFFER not in ada.output
 
 
 def test_the_player_is_asked_after_a_client_has_failed_or_has_never_connected(start):
@@ -143,6 +157,15 @@ def test_neither_a_client_nor_its_child_outlives_a_killed_launcher(start):
     launcher = next(each for each in ada.client.parents() if "play.py" in each.cmdline()[-1])
     launcher.kill()  # on Windows, `ada` is only the virtual environment's python.exe
     wait_until_gone([ada.client, child])
+
+
+def test_a_child_does_not_outlive_a_client_that_has_exited(start):
+    ada = start()
+    ada.type("spawn")
+    child = psutil.Process(int(ada.next_line(r"child started (\d+)")[1]))
+    ada.type("exit 3")
+    ada.next_line(OFFER)
+    wait_until_gone([child])
 
 
 def test_another_program_gets_the_players_name_as_one_argument(start):
