@@ -13,13 +13,49 @@ from failover.ui.shared_input import SharedInput
 from failover.ui.terminal import Overlay, _keyboard, _write, start_screen
 
 
+class _SharedOverlay(Overlay):
+    """Holds back what the player must read until the client has ended, because it may hide the text."""
+
+    def __init__(self, hosting: Hosting) -> None:
+        self._hosting = hosting
+        self._is_covered = False
+        self._held: list[str] = []
+        super().__init__(hosting)
+
+    @property
+    def is_asking(self) -> bool:
+        """Whether the player has to choose. A prompt that does not last is never printed, and does not count."""
+        prompt = self._transcript.prompt
+        return prompt is not None and prompt.is_urgent and bool(prompt.choices)
+
+    def set_covered(self, is_covered: bool) -> None:
+        """Record whether the client is running, and print what need no longer wait."""
+        with self._lock:
+            self._is_covered = is_covered
+            while self._held and not self._must_hold():
+                _write(self._held.pop(0))
+
+    def _must_hold(self) -> bool:
+        return self._is_covered and (self.is_asking or self._hosting.has_ended or self._hosting.is_closed)
+
+    def _print(self, text: str) -> None:
+        if self._must_hold() and self._hosting.has_ended:
+            _write(text)  # the client stays open
+            if sys.stdout is not None and sys.stdout.isatty():
+                self._held.append(text)
+        elif self._must_hold() or self._held:
+            self._held.append(text)
+        else:
+            _write(text)
+
+
 class TerminalScreens:
     """See `launching.Screens`."""
 
     def __init__(self, title: str, *, has_program: bool) -> None:
         self._title = title
         self._hosting: Hosting
-        self._overlay: Overlay
+        self._overlay: _SharedOverlay
         self._is_interactive = sys.stdin is not None and sys.stdin.isatty()
         self._is_inviting = False
         """Whether the client is held back, because it might clear the code off the screen."""
@@ -35,7 +71,7 @@ class TerminalScreens:
         """See `Screens`."""
         self._set_reading(False)
         self._hosting = hosting
-        self._overlay = Overlay(hosting)
+        self._overlay = _SharedOverlay(hosting)
         if url:
             _write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
         elif len(hosting.computers) == 1 and not is_tryout():
@@ -47,8 +83,9 @@ class TerminalScreens:
 
     def update(self, client: LaunchedClient | None) -> bool:
         """See `Screens`."""
-        prompt = self._overlay._transcript.prompt  # a prompt that does not last is never printed
-        is_asking = prompt is not None and prompt.is_urgent and bool(prompt.choices)
+        is_running = client is not None and client.is_running
+        self._overlay.set_covered(is_running)
+        is_asking = self._overlay.is_asking
         if self._is_inviting:
             self._is_inviting = len(self._hosting.computers) <= 1 and not self._overlay.lines()
         is_asking |= self._is_inviting
@@ -56,10 +93,10 @@ class TerminalScreens:
             if not is_asking:
                 self._set_reading(False)
             client.permit(Permission.NOTHING if is_asking else Permission.RUN)
-            self._set_reading(is_asking and not client.is_running)
+            self._set_reading(is_asking and not is_running)
         if self._overlay._has_input_ended and (self._is_interactive or (client and client.offer)):
             return False
-        if not self._hosting.is_closed or (client and client.is_running):
+        if not self._hosting.is_closed or is_running:
             return True
         if sys.platform == "win32" and self._is_interactive:  # a double-clicked game's console closes with it
             self._set_reading(True)
@@ -70,6 +107,8 @@ class TerminalScreens:
     def close(self) -> None:
         """See `Screens`."""
         self._set_reading(False)
+        if hasattr(self, "_overlay"):  # unless the start screen was closed
+            self._overlay.set_covered(False)
 
     def _set_reading(self, is_reading: bool) -> None:
         if _keyboard.shared is not None:

@@ -269,7 +269,8 @@ class OverlayView(Screen):
         else:
             heading = "Please wait"
         card.append_heading(heading, theme.warning)
-        card.append_paragraph(prompt.text, theme.text)
+        if prompt.text != f"{heading}.":
+            card.append_paragraph(prompt.text, theme.text)
         self._append_choices(card, prompt)
         if self._state.is_closed:
             card.y += GAP

@@ -207,7 +207,7 @@ class Overlay:
             now = time.monotonic()
             state = self._model.state(with_players=False)
             for text in self._transcript.update(state, self._model.take_notices(), events, now):
-                _write(text)
+                self._print(text)
             update_at = self._transcript.next_update(now)
             if update_at is not None and update_at != self._update_at:  # the game may poll only for events
                 _call_later(update_at - now + POLL_S, self._print_changes)
@@ -219,7 +219,10 @@ class Overlay:
         """Show a pause, a split or a rejection to the player of a game that is blocked, and so cannot poll."""
         with self._lock:
             for text in self._transcript.update_blocked(prompt, events, time.monotonic()):
-                _write(text)
+                self._print(text)
+
+    def _print(self, text: str) -> None:
+        _write(text)
 
     def _wake_reader(self) -> None:
         changed = self._changed

@@ -2,6 +2,7 @@
 
 import os
 import pty
+import re
 import signal
 import sys
 import termios
@@ -79,6 +80,8 @@ def test_a_tkinter_client_goes_through_a_migration_a_pause_a_split_a_kick_and_th
             lan.drop_incoming(number, others)
         cyn.shows("The game is paused")
         wait_until_on_top(cyn, above=before["Cyn"].window)
+        # If Cyn is the host, a shorter pause would keep her server and her board.
+        wait_for(lambda: re.search("Board of Cyn.*disconnected", display.run("wmctrl", "-l")), "the disconnection")
         cyn.click("Continue alone")
         boards(1, ["Cyn"], replacing=before)
         click("Cyn")
@@ -169,7 +172,7 @@ def test_the_launcher_reads_the_terminal_only_while_the_player_must_choose(lan, 
 
     lan.cut(0)
     ben.next_line("Type /alone")
-    wait_for(lambda: termios.tcgetattr(ben.keyboard)[3] & termios.ECHO, "the terminal's settings to be restored")
+    assert termios.tcgetattr(ben.keyboard)[3] & termios.ECHO, "a full-screen client would hide the question"
 
     def has_chosen():  # what is typed before the client has ended is discarded
         ben.press("/alone\n")

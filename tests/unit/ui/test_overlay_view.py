@@ -86,6 +86,12 @@ def test_a_window_without_a_game_shows_a_warning_once(window):
     assert text_of(window.view).count("Ben has left.") == 1
 
 
+def test_the_default_ending_does_not_repeat_its_heading(window):
+    window.show(has_ended=True)
+    window.ask(text="The game has ended.")
+    assert text_of(window.view).count("The game has ended") == 1
+
+
 def test_the_games_keys_never_make_a_choice(window):
     window.ask("wait", "alone")
     window.wait(5)

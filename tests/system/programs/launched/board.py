@@ -1,6 +1,6 @@
 """A tkinter client without the library: `board.py HOST PORT NAME`. Space is a click, and `e` ends the game.
 
-Its window's title has the name, the count and the process ID.
+Its window's title has the name, the count and the process ID, and says when the connection has closed.
 """
 
 import os
@@ -26,6 +26,8 @@ def show():
     while not counts.empty():
         label["text"] = counts.get()
         root.title(f"Board of {name}: {label['text']} clicks ({os.getpid()})")
+    if not receiver.is_alive() and not root.title().endswith("disconnected"):
+        root.title(f"{root.title()} disconnected")
     root.after(20, show)
 
 
@@ -35,6 +37,7 @@ label = tk.Label(root, font=("", 48))
 label.pack(expand=True)
 root.bind("<space>", lambda event: connection.sendall(b"click\n"))
 root.bind("e", lambda event: connection.sendall(b"end\n"))
-threading.Thread(target=receive, daemon=True).start()
+receiver = threading.Thread(target=receive, daemon=True)
+receiver.start()
 show()
 root.mainloop()
