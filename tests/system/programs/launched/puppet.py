@@ -5,20 +5,23 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 from contextlib import suppress
 
 OWN_GROUP = {} if sys.platform == "win32" else {"process_group": 0}  # as under `timeout`
+RETRY_S = 0.2  # Wine needs 4 ms for each recently closed connection whenever a new server lists its sockets
 
 print("client started", os.getpid(), ascii(sys.argv[3:]))
 while line := sys.stdin.buffer.raw.readline().decode():  # a buffer would take the lines of its successors
     command, _, argument = line.strip().partition(" ")
     if command == "connect":
-        clicks = ""
-        while not clicks:  # the library closes each connection while there is no server
+        while True:  # the library closes each connection while there is no server
             connection = socket.create_connection((sys.argv[1], int(sys.argv[2])))
             replies = connection.makefile()
             with suppress(OSError):
-                clicks = replies.readline().strip()
+                if clicks := replies.readline().strip():
+                    break
+            time.sleep(RETRY_S)
         print("clicks", clicks)
     elif command == "send":
         connection.sendall(f"{argument}\n".encode())
