@@ -19,7 +19,8 @@ OFFER = "You are still in the game, but its program, puppet.py, "
 
 
 @pytest.fixture
-def start(tmp_path):
+def start(tmp_path, require):
+    require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
     with ExitStack() as stack:
 
         def start(name="Ada", code="", **options):
