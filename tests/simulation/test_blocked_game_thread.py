@@ -64,3 +64,17 @@ def test_a_host_whose_game_hangs_is_replaced():
         assert host_of(world) is not host
         world.run(15.0)
         assert len({computer.process.node.engine._core.term for computer in world.computers}) == 1
+
+
+@pytest.mark.parametrize("busy_number", [0, 1])
+def test_a_follower_that_was_just_blocked_lets_the_other_one_take_over(busy_number):
+    with SimulatedCluster("passed over", quiet()) as world:
+        computers = play(world, 3)
+        host = host_of(world)
+        followers = [each for each in computers if each is not host]
+        busy = followers.pop(busy_number)
+        busy.process.occupy(0.3)
+        world.run(0.35)
+        host.crash()
+        world.run(1.0)
+        assert [host_of(world)] == followers

@@ -124,5 +124,6 @@ def test_the_trio_server_continues_its_count_on_the_fitter_computer(observer, tm
 
         continued = int(games.expect(2, r"Turn (\d+)")[1])
         games.expect(1, "Cyn.* host")
+        assert "Turn " not in games.running[1].output, "the less fit computer hosted first"
         confirmed = max(int(line.split()[1]) for line in games.running[0].lines if re.fullmatch(r"Turn \d+", line))
         assert continued - confirmed in (1, 2), "only the save that was in flight may be committed but not printed"
