@@ -29,6 +29,23 @@ FailoverError
 
 from __future__ import annotations
 
+from typing import Literal
+
+UnreachableCause = Literal[
+    "code_not_found",
+    "wrong_code",
+    "no_relay",
+    "relay_unavailable",
+    "lan_blocked",
+    "private_address",
+    "behind_nat",
+    "ticket_refused",
+    "game_ended",
+    "game_paused",
+    "no_response",
+    "other",
+]
+
 
 class FailoverError(Exception):
     """Base class of all exceptions that this library raises deliberately."""
@@ -148,7 +165,26 @@ class Unreachable(FailoverError):
 
     The ticket may also have been revoked, because members do not respond to a ticket whose invite has been closed.
     Removing a member from the cluster closes all invites. If that has happened, ask for a new ticket.
+
+    Show `player_text` to a player. The error message is longer, and includes the addresses that were tried.
+    `cause` is the most likely reason: "code_not_found", "wrong_code", "no_relay", "relay_unavailable",
+    "lan_blocked", "private_address", "behind_nat", "ticket_refused", "game_ended", "game_paused", "no_response" or
+    "other". Later versions may add more.
     """
+
+    cause: UnreachableCause = "other"
+    _player_text = ""
+
+    def __init__(self, *args: object, cause: UnreachableCause = "other", player_text: str = "") -> None:
+        super().__init__(*args)
+        self.cause = cause
+        self._player_text = player_text
+
+    @property
+    def player_text(self) -> str:
+        """The cause and the next step, in a player's words."""
+        text = " ".join((self._player_text or str(self)).split()).rstrip(".")
+        return f"{text}." if text.startswith("macOS") else f"{text[:1].upper()}{text[1:]}."
 
 
 class Closed(FailoverError):

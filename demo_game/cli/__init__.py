@@ -106,7 +106,7 @@ def _explained(error: Exception) -> str | None:
     """Return the cause and the remedy of a failed join in a player's words, or None for other errors."""
     from failover import Unreachable  # noqa: PLC0415 - a top-level import would delay the window
 
-    return explain_unreachable(str(error), WITH_OPTION) if isinstance(error, Unreachable) else None
+    return explain_unreachable(error, WITH_OPTION) if isinstance(error, Unreachable) else None
 
 
 class _OneLineUsageError(click.ClickException):

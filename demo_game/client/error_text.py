@@ -15,7 +15,7 @@ def opening_error(error: BaseException) -> str:
         case failover.StorageInUse():
             return "This game is already open in another window."
         case failover.Unreachable():
-            return explain_unreachable(str(error), IN_SETTINGS) or one_line(error)
+            return explain_unreachable(error, IN_SETTINGS)
         case _:
             return one_line(error)
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from concurrent.futures import Future
 from dataclasses import replace
@@ -11,12 +10,12 @@ from typing import Literal
 
 from failover import BadSettings, FailoverError, ListedGame, Prompt, Unreachable, UsageError
 from failover.hosting import Hosting
+from failover.logs import player_logger
 from failover.rooms import MoveRejected, Reply, SavedRoom
 from failover.rooms.codes import is_same_name
 from failover.ui.launcher import Launcher, OpenGame, Target, room_of
 
 NAME_BYTES_MAX = 64
-SENTENCE_MAX = 160
 
 Place = Literal["name", "recent", "host", "code", "listed", "saved"]
 
@@ -27,7 +26,6 @@ class StartModel:
     def __init__(self, launcher: Launcher) -> None:
         self._launcher = launcher
         self._opening: Future[OpenGame] | None = None
-        self._last_error = ""
         self._rejection = ""
         """Why a choice of `prompt` has failed. The game's thread replaces it as a whole."""
         self.name: str = launcher.load_name()
@@ -119,7 +117,7 @@ class StartModel:
         except FailoverError as error:
             if type(error) in (UsageError, BadSettings):
                 raise
-            self._fail(self.place, self._explain(error))
+            self._fail(self.place, _explain(error))
             self._list_saved()
             return None
         prompt = game.prompt if self._launcher.has_server else None
@@ -183,13 +181,10 @@ class StartModel:
         self.place = place
         self.error = sentence
 
-    def _explain(self, error: FailoverError) -> str:
-        """Turn an error message into a sentence. Lengthy advice appears only if the same error happens again."""
-        message = " ".join(str(error).split())
-        sentence = message.rstrip(".")
-        may_be_typo = isinstance(error, Unreachable) and self.place == "code"
-        if may_be_typo and len(message) > SENTENCE_MAX and message != self._last_error:
-            problem = re.sub(r"from .* within \S+ s", "from the game", message.partition("; ")[0])
-            sentence = f"{problem}; check the code, and try again"
-        self._last_error = message
-        return f"{sentence[:1].upper()}{sentence[1:]}."
+
+def _explain(error: FailoverError) -> str:
+    if isinstance(error, Unreachable):
+        player_logger().info("cannot join: %s", error)  # only the message has the addresses
+        return error.player_text
+    sentence = " ".join(str(error).split()).rstrip(".")
+    return f"{sentence[:1].upper()}{sentence[1:]}."

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
+from failover.errors import UnreachableCause
 from failover.net.addresses import Address
 from failover.net.lan.short_code_client import SEARCH_TIMEOUT_S, CodeClient
 from failover.net.relay.client import RelayClient
@@ -74,6 +75,15 @@ class CodeLookup:
         An unreachable relay ranks above one that lacks the slot, because the game may be on the unreachable one.
         """
         return self.ticket is not None, self.is_wrong, bool(self._members), not self._is_slot_unknown
+
+    @property
+    def cause(self) -> UnreachableCause:
+        """Why there is no ticket."""
+        if self.is_wrong:
+            return "wrong_code"
+        if self._is_slot_unknown:
+            return "code_not_found"
+        return "no_response" if self._was_registered else "relay_unavailable"
 
     @property
     def problem(self) -> str:

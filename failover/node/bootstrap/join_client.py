@@ -26,7 +26,7 @@ from failover.messages import (
 from failover.net.peers import Peers
 from failover.net.secrets import SECRETS_MAX, Credentials, Secrets, entry_key_only
 from failover.net.tickets import Contact, Ticket
-from failover.node.bootstrap.join_diagnosis import describe_no_response
+from failover.node.bootstrap.join_diagnosis import diagnose_no_response
 from failover.node.bootstrap.storage_copies import storage_copied_error
 from failover.node.runtime.opened_transport import OpenedTransport
 from failover.node.runtime.surroundings import Clock
@@ -177,7 +177,7 @@ class JoinClient:
                 raise storage_copied_error()
             if clock() - progress.connected_at > UNREACHABLE_AFTER_S:
                 real = self.transport.real
-                raise Unreachable(describe_no_response(contacts, peers, real, UNREACHABLE_AFTER_S, clock()))
+                raise diagnose_no_response(contacts, peers, real, UNREACHABLE_AFTER_S, clock())
             _check_timeouts(progress, began, clock())
             with trio.move_on_after(max(WAIT_S_MIN, min(ask_at, peers.deadline) - clock())):
                 await transport.wait_readable()
@@ -216,7 +216,9 @@ def _check_timeouts(progress: _JoinProgress, began: float, now: float) -> None:
     if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
             f"could not join within {ADMITTED_WITHIN_S:g} s, because the game is paused: too few of its computers "
-            "are connected; try again when more of them are online"
+            "are connected; try again when more of them are online",
+            cause="game_paused",
+            player_text="The game is paused. Try again when more of its players are online.",
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")

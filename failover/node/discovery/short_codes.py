@@ -51,6 +51,10 @@ INVITE_GRACE_S = 60.0
 
 A joiner that exchanges the code for the ticket at the last moment then still has time to join.
 """
+_NOT_ON_THIS_NETWORK = (
+    "No game on this network has that code. Check it and try again, or if the host is in another home, ask for a "
+    "ticket."
+)
 
 
 async def preload(surroundings: Surroundings) -> None:
@@ -166,12 +170,14 @@ async def redeem_code(
     try:
         return await _ticket_from_lan(letters, bind, world, search_s=LAN_FALLBACK_S, nonce=nonce)
     except Unreachable as error:
-        if str(error) == LAN_DENIED:
+        if error.cause == "lan_blocked":
             raise
         raise Unreachable(
             "this code is for play over the internet, but no relay is set, and no game on this network has the "
             f"code; set the relay that the game uses (in the game's settings, or in {names.RELAY_VARIABLE}), or "
-            "ask for a ticket"
+            "ask for a ticket",
+            cause="no_relay",
+            player_text="That code needs a relay, but none is set on this computer. Ask for a ticket instead.",
         ) from None
 
 
@@ -186,12 +192,12 @@ async def _ticket_from_anywhere(
 ) -> str:
     """Look up an internet code on the relays and, unless they succeed quickly, on the LAN."""
     ticket: str | None = None
-    problem = ""
+    error = Unreachable()
 
     async def from_relay() -> None:
-        nonlocal ticket, problem
+        nonlocal ticket, error
         lookup = await look_up_code(slot, letters, relays, transport, world, nonce)
-        problem = lookup.problem
+        error = Unreachable(lookup.problem, cause=lookup.cause)
         if lookup.ticket is not None:
             # The game may know the relay by a name that works only in the game's own network.
             ticket = Ticket.parse(lookup.ticket).with_relay(lookup.client.name).text()
@@ -210,7 +216,7 @@ async def _ticket_from_anywhere(
         nursery.start_soon(from_relay)
         nursery.start_soon(from_lan)
     if ticket is None:
-        raise Unreachable(problem)
+        raise error
     return ticket
 
 
@@ -244,21 +250,27 @@ async def _ticket_from_lan(
         # answered is known to work.
         return Ticket.parse(seeker.ticket).with_issuer_at(seeker.server.ip).text()
     if not check_lan_permission(bind, world):
-        raise Unreachable(LAN_DENIED)
+        raise Unreachable(LAN_DENIED, cause="lan_blocked")
     if seeker.is_undecided:
         raise Unreachable(
             "a game on this network responded, but did not accept or reject the short code in time; it may be "
-            "busy, so try again (a game with an older version also responds like this to another game's code)"
+            "busy, so try again (a game with an older version also responds like this to another game's code)",
+            cause="no_response",
+            player_text="A game on this network is too busy to check that code. Try again.",
         )
     if seeker.server_count:
         raise Unreachable(
-            "no game on this network accepted this code; check it for typos and try again, or ask for a new code"
+            "no game on this network accepted this code; check it for typos and try again, or ask for a new code",
+            cause="code_not_found",
+            player_text=_NOT_ON_THIS_NETWORK,
         )
     raise Unreachable(
         "no game on this network has this short code, or the game is too busy to respond; try again, check "
         "that both computers are on the same network and can exchange UDP, or ask for a new code (if this "
         "computer runs a stateful firewall, ask for a ticket instead); a game in another home needs a relay, "
-        "which gives it a code of 12 characters"
+        "which gives it a code of 12 characters",
+        cause="code_not_found",
+        player_text=_NOT_ON_THIS_NETWORK,
     )
 
 

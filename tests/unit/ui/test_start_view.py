@@ -108,22 +108,11 @@ def test_a_mistake_appears_below_its_field_and_moves_no_button():
     assert "typos" not in text_of(window.view)
 
 
-@pytest.mark.parametrize(
-    ("problem", "shown"),
-    [
-        ("no game has this code", "No game has this code"),
-        ("no response from 10.0.0.1:7, [::1]:7 within 5 s", "No response from the game"),
-    ],
-)
-def test_lengthy_advice_appears_only_when_the_same_error_happens_again(problem, shown):
+def test_the_first_failed_attempt_shows_the_text_for_players():
     window = Window("Ada")
-    error = Unreachable(f"{problem}; " + "check the firewall, " * 10 + "or ask for a ticket")
     window.type("K7QF-3MDA", "return")
-    window.fail(error)
-    assert window.model.error == f"{shown}; check the code, and try again."
-    window.click("join")
-    window.fail(error)
-    assert window.model.error.endswith("or ask for a ticket.")
+    window.fail(Unreachable("no response from 10.0.0.1:7; " + "check this, " * 20, player_text="Ask; or wait."))
+    assert window.model.error == "Ask; or wait."
 
 
 def test_a_bug_in_the_program_is_raised():

@@ -14,7 +14,7 @@ from failover.cli import doctor_checks, doctor_report
 from failover.net import sockets
 from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
-from failover.node.bootstrap.join_diagnosis import describe_no_response
+from failover.node.bootstrap.join_diagnosis import diagnose_no_response
 from failover.node.discovery import short_codes
 from tests.system.processes.programs.worker import Ledger
 
@@ -54,8 +54,8 @@ def test_joining_by_ticket_names_the_permission_if_the_game_is_on_the_lan(is_den
     contact = SimpleNamespace(addresses=(Address(ip, 7777),))
     with closing(sockets.UdpTransport()) as transport:
         transport.send(b"handshake", *contact.addresses)
-        message = describe_no_response([contact], SimpleNamespace(relay_server=None), transport, 10, 0)
-    assert (PERMISSION in message) is (is_denied and is_local)
+        error = diagnose_no_response([contact], SimpleNamespace(relay_server=None), transport, 10, 0)
+    assert (PERMISSION in str(error)) is (PERMISSION in error.player_text) is (is_denied and is_local)
 
 
 async def test_listing_games_warns_once(is_denied, caplog, autojump_clock):

@@ -14,7 +14,6 @@ import failover
 from demo_game.cli import main
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
-from demo_game.play.join_errors import explain_unreachable
 from demo_game.play.network_text import (
     ONLY_LINK,
     TOO_MANY_OFFLINE,
@@ -30,7 +29,7 @@ from demo_game.window.screens.lobby import Lobby
 from demo_game.window.screens.network_card import Network
 from failover.net.addresses import Address
 from failover.net.relay.client import _REFUSALS, RelayClient
-from failover.node.bootstrap.join_diagnosis import describe_no_response
+from failover.node.bootstrap.join_diagnosis import diagnose_no_response
 from tests.support.waiting import wait_for
 from tests.unit.demo_game.support.desk import Desk, in_settings, shown
 from tests.unit.demo_game.support.scenes import RELAY, RELAY_DOWN, TICKET, played, status_of, table_of, with_relay
@@ -143,7 +142,7 @@ def no_response(ip, *, own="192.168.1.10", relay=None, is_absent=False):
     """Return the library's own diagnosis for a ticket with one address."""
     contact = SimpleNamespace(member=b"", addresses=(Address(ip, 7777),))
     peers = SimpleNamespace(relay_server=relay, is_absent_from_relay=lambda *_: is_absent)
-    return describe_no_response([contact], peers, SimpleNamespace(local_addresses=(Address(own, 1),)), 10, 0)
+    return diagnose_no_response([contact], peers, SimpleNamespace(local_addresses=(Address(own, 1),)), 10, 0)
 
 
 def relay_client(*, refusal="", addresses=("x",), is_registered=False):
@@ -152,29 +151,34 @@ def relay_client(*, refusal="", addresses=("x",), is_registered=False):
 
 
 @pytest.mark.parametrize(
-    ("message", "words"),
+    ("error", "cause", "words"),
     [
-        (no_response("11.22.1.1"), "router is probably blocking you"),
-        (no_response("10.0.0.2"), "own network. To play over the internet, the host must set a relay"),
-        (no_response("192.168.1.11"), "On the same network, check the firewall"),
-        (
-            no_response("10.0.0.2", relay=relay_client(is_registered=True), is_absent=True),
-            "That game has probably",
+        (no_response("11.22.1.1"), "behind_nat", "a router or a firewall is blocking you"),
+        (no_response("10.0.0.2"), "private_address", "own network. To play between homes, the host needs"),
+        (no_response("192.168.1.11"), "private_address", "On the same network, check the firewall"),
+        (no_response("127.0.0.1"), "private_address", "only on the computer that created it"),
+        (no_response("10.0.0.2", relay=relay_client(is_registered=True), is_absent=True), "game_ended", "ended"),
+        (no_response("10.0.0.2", relay=relay_client(is_registered=True)), "ticket_refused", "no longer valid"),
+        (no_response("10.0.0.2", relay=relay_client()), "relay_unavailable", "does not respond"),
+        (no_response("10.0.0.2", relay=relay_client(addresses=())), "relay_unavailable", "check its spelling"),
+        *(
+            (no_response("10.0.0.2", relay=relay_client(refusal=each)), "relay_unavailable", each)
+            for each in _REFUSALS.values()
         ),
-        (no_response("10.0.0.2", relay=relay_client(is_registered=True)), "no longer valid"),
-        (no_response("10.0.0.2", relay=relay_client()), "the relay is not responding"),
-        (no_response("10.0.0.2", relay=relay_client(addresses=())), "the relay was not found"),
-        *((relay_client(refusal=each).problem, "Could not reach the game") for each in _REFUSALS.values()),
     ],
-    ids=lambda text: text[-24:],
+    ids=lambda value: str(value)[-24:],
 )
-def test_the_library_diagnoses_reach_the_player_in_plain_words(message, words):
-    text = opening_error(failover.Unreachable(message))
-    assert words in text and "7777" not in text
+def test_the_library_diagnoses_reach_the_player_in_plain_words(error, cause, words):
+    text = opening_error(error)
+    assert (error.cause, text) == (cause, error.player_text)
+    assert words in text and ":7777" not in text
+
+
+def test_a_code_that_needs_a_relay_names_the_setting():
+    assert opening_error(failover.Unreachable("no relay", cause="no_relay")).endswith("relay in Settings.")
 
 
 def test_an_unknown_diagnosis_is_shown_as_it_is():
-    assert explain_unreachable("the request to join was not approved", "") is None
     assert opening_error(failover.Unreachable("something new")) == "Something new."
 
 
