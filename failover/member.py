@@ -590,6 +590,7 @@ async def open_member(
     port: int = 0,
     addresses: Sequence[str] = (),
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     settings: Settings | None = None,
     transport: Transport | None = None,
     group: Group | None = None,
@@ -626,6 +627,8 @@ async def open_member(
             or "KEY@HOST:PORT", or a list of them. Short codes and tickets then work over the internet. A joiner
             needs this argument only to look up a code; after that, it uses the relay of its cluster. None reads
             the FAILOVER_RELAY environment variable, and "" forbids any relay, even one that a ticket names.
+        port_mapping: Pass True to ask the router to forward this member's port, so that tickets work from other
+            homes without a relay. None leaves that to `Settings.port_mapping`, which is off by default.
         settings: Timeouts and limits. All members should use the same settings.
         transport: A custom transport to use instead of UDP. The traffic is still encrypted.
         group: A fixed list of the computers that form the cluster, to use instead of `ticket` and `create`. The
@@ -677,6 +680,8 @@ async def open_member(
     """
     own_addresses, can_snapshot = given.check(machine, serve, name, port, addresses)
     settings, surroundings = settings or Settings(), surroundings or Surroundings()
+    if port_mapping is not None:
+        settings = replace(settings, port_mapping=port_mapping)
     if not can_snapshot:
         settings = replace(settings, timing=replace(settings.timing, snapshot_replay_s=math.inf))
     # The computers of a group have fixed addresses, so a relay that is set for games must not affect them.

@@ -466,6 +466,7 @@ def start_member(
     port: int = 0,
     addresses: Sequence[str] = (),
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     settings: Settings | None = None,
     transport: Transport | None = None,
     group: Group | None = None,

@@ -76,8 +76,8 @@ def share_hosting(
         poll_timeout_s: After this long without a poll, the host role moves to a program that does poll. The time
             doubles whenever that has happened, so that a server that is slow to start still gets to run.
             With `server`, it limits a freeze of the script's process instead. `failover try` sets no limit.
-        options: Network options as for `create_room`, such as `relay`, `bind`, `port` and `settings`. They apply
-            to the library's own UDP socket.
+        options: Network options as for `create_room`, such as `port_mapping`, `relay`, `bind`, `port` and
+            `settings`. They apply to the library's own UDP socket.
     """
     opening = _Opening(
         "share_hosting",

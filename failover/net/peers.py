@@ -295,6 +295,11 @@ class Peers:
         """
         return tuple(peer.member for peer in self._members.values() if peer.is_foreign and peer.is_connected)
 
+    @property
+    def entry_key(self) -> bytes:
+        """The entry key of the cluster's newest secrets."""
+        return self._context.secrets[0].entry_key
+
     def set_secrets(self, secrets: Sequence[Secrets]) -> None:
         """Set the cluster's secrets, newest first. At most 4 versions are kept."""
         assert secrets

@@ -24,6 +24,8 @@ from failover.node.components import Components
 from failover.node.discovery.relay_link import RelayStatus
 from failover.node.hosting.host import Host
 from failover.node.membership import presence
+from failover.node.membership.own_address import OwnAddress
+from failover.node.membership.reach import Reach
 from failover.node.recovery.pauses.continuation import Continuation
 from failover.node.recovery.pauses.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
@@ -96,6 +98,22 @@ class MemberInternals:
     def relay_status(self) -> RelayStatus | None:
         """See `Status.relay`."""
         return self._parts.relay.status()
+
+    @property
+    def own_address(self) -> OwnAddress:
+        """Knows how port mapping has fared."""
+        return self._parts.own_address
+
+    @property
+    def reach(self) -> Reach:
+        """Knows who can reach this member with a ticket."""
+        parts = self._parts
+        return Reach(parts.context, parts.startup, parts.directory, parts.own_address, parts.transport.real)
+
+    @property
+    def are_links_independent(self) -> bool:
+        """See `LinkMonitor.are_links_independent`."""
+        return self._parts.links.are_links_independent
 
     @property
     def host(self) -> MemberId | None:

@@ -175,18 +175,21 @@ class HostMigrated(_Rewordable):
 
 
 @dataclass(frozen=True)
-class ReachChanged:
-    """The room's relay has been unavailable for a few seconds, or is back. See `Room.reach`."""
+class ReachChanged(_Rewordable):
+    """The room's relay has been unavailable for a few seconds, or is back. See `Room.reach`.
+
+    With `port_mapping`, it also reports that the router has opened no port, or has opened one after all.
+    """
 
     reach: Literal["internet", "lan"]
     """Where the room's code works now."""
     problem: str
-    """Why the code does not work over the internet and what to do about it, or "" if it does."""
+    """Why the relay or the port mapping has failed and what to do about it, or "" if it is back."""
 
     def __str__(self) -> str:
         if self.reach == "internet":
             return "The code works over the internet again."
-        return f"The code works only on the local network: {self.problem}."
+        return self._text or f"The code works only on the local network: {self.problem}."
 
 
 @dataclass(frozen=True)

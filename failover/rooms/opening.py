@@ -61,6 +61,7 @@ def create_room(
     listed: bool = False,
     plays: bool = True,
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     **options: Any,
 ) -> Room[View, Lobby, Live]:
     """Create a room and enter its lobby. Give `room.code` to the other players.
@@ -77,6 +78,8 @@ def create_room(
         relay: A relay server (`failover relay`) as "HOST", "HOST:PORT" or "KEY@HOST:PORT", or a list of them.
             With a relay, the room's code and ticket work over the internet. None reads the FAILOVER_RELAY
             environment variable, and "" forbids any relay.
+        port_mapping: Pass True on every computer to ask its router to forward a port. The room's ticket then works
+            from other homes without a relay. None leaves that to `Settings.port_mapping`, which is off by default.
         options: Network options for `failover.open_member`, such as `bind`, `port`, `addresses` and
             `settings`. `fitness` is a function that rates this computer as the host, from 1 to 255.
             With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and
@@ -84,8 +87,9 @@ def create_room(
             as in "192.168.1.5:8350" or "https://party.example.org". `guest_proxy` is the IP address or network of
             a reverse proxy whose `X-Forwarded-For` header is trusted, or a list of them.
     """
+    options |= {"relay": relay, "port_mapping": port_mapping}
     return open_in_thread(
-        room_options(schema_of(game), None, name=name, listed=listed, plays=plays, relay=relay, network=options)
+        room_options(schema_of(game), None, name=name, listed=listed, plays=plays, network=options)
     )
 
 
@@ -96,6 +100,7 @@ def join_room(
     name: str,
     plays: bool = True,
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     **options: Any,
 ) -> Room[View, Lobby, Live]:
     """Join a room, and block until this player is in it. The other arguments are those of `create_room`.
@@ -122,9 +127,8 @@ def join_room(
     """
     if not isinstance(code, str):
         raise UsageError(f"code must be a room's code or ticket, got {code!r}")
-    return open_in_thread(
-        room_options(schema_of(game), code, name=name, plays=plays, relay=relay, network=options)
-    )
+    options |= {"relay": relay, "port_mapping": port_mapping}
+    return open_in_thread(room_options(schema_of(game), code, name=name, plays=plays, network=options))
 
 
 def resume_room(
@@ -132,6 +136,7 @@ def resume_room(
     saved: SavedRoom,
     *,
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     **options: Any,
 ) -> Room[View, Lobby, Live]:
     """Return to a room from `saved_rooms`, in the same seat.
@@ -149,9 +154,8 @@ def resume_room(
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")
     plays = options.pop("plays", True)
-    return open_in_thread(
-        room_options(schema_of(game), saved, name=saved.name, plays=plays, relay=relay, network=options)
-    )
+    options |= {"relay": relay, "port_mapping": port_mapping}
+    return open_in_thread(room_options(schema_of(game), saved, name=saved.name, plays=plays, network=options))
 
 
 @asynccontextmanager
@@ -163,6 +167,7 @@ async def open_room(
     listed: bool = False,
     plays: bool = True,
     relay: str | Sequence[str] | None = None,
+    port_mapping: bool | None = None,
     **options: Any,
 ) -> AsyncIterator[Room[View, Lobby, Live]]:
     """Open a room in an `async with` block, under trio or asyncio, without blocking the event loop.
@@ -170,9 +175,8 @@ async def open_room(
     This creates a room if `code` is None, joins one if it is a string, and resumes one if it is a `SavedRoom`. See
     `create_room` and `join_room` for the other arguments and the errors.
     """
-    wanted = room_options(
-        schema_of(game), code, name=name, listed=listed, plays=plays, relay=relay, network=options
-    )
+    options |= {"relay": relay, "port_mapping": port_mapping}
+    wanted = room_options(schema_of(game), code, name=name, listed=listed, plays=plays, network=options)
     async with open_async(wanted) as room:
         yield room
 
@@ -195,7 +199,6 @@ def room_options(
     name: str,
     listed: bool = False,
     plays: bool,
-    relay: str | Sequence[str] | None,
     network: dict[str, Any],
 ) -> RoomOptions:
     """Check and collect the arguments of the functions that open a room."""
@@ -214,7 +217,7 @@ def room_options(
         name=name,
         listed=listed and target is None,
         plays=bool(plays),
-        network=network | {"relay": relay},
+        network=network,
     )
 
 

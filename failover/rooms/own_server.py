@@ -395,6 +395,5 @@ def server_options(
     """Return the argument for `open_in_thread` or `open_async`. See `Schema` and `create_room`."""
     schema = _HostedSchema(game, codec=codec, explain_misfit=explain_misfit)
     schema.shows_world = any(isinstance(each, RoomClock) for each in codec.model.entries or ())  # its time
-    relay = network.get("relay")
-    options = room_options(schema, code, name=name, listed=listed, plays=True, relay=relay, network=network)
+    options = room_options(schema, code, name=name, listed=listed, plays=True, network=network)
     return replace(options, extension=server)

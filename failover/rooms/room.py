@@ -8,6 +8,7 @@ import threading
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
@@ -29,7 +30,7 @@ from failover.rooms.game import (
 )
 from failover.rooms.player import handover, kicking
 from failover.rooms.player.computers import Computer, list_computers, next_host_name
-from failover.rooms.player.connectivity import continue_together
+from failover.rooms.player.connectivity import ASK_FOR_TICKET, continue_together
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
 from failover.rooms.player.outbox import Call
@@ -296,7 +297,10 @@ class Room(Generic[View, Lobby, Live]):
             closed = self._link.notifier.closed_from_outside
             return None if closed is None else Prompt(str(closed), (), seconds_left=None, is_urgent=True)
         status = self._interruption if self._link.notifier.polls else connectivity.status
-        return status.prompt(self._choose)
+        prompt = status.prompt(self._choose)
+        if prompt is not None and status.outage.advice == ASK_FOR_TICKET:
+            return replace(prompt, ticket=connectivity.return_ticket)
+        return prompt
 
     @property
     def is_clock_stopped(self) -> bool:

@@ -201,13 +201,14 @@ def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
     options = options | {name: 0 for name in ("port", "guest_port") if options.get(name)}  # they cannot be shared
     if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
         return options
-    settings = replace(options.get("settings") or failover.Settings(), lan_discovery=False, port_mapping=False)
+    settings = replace(options.get("settings") or failover.Settings(), lan_discovery=False)
     surroundings = failover.Surroundings(open_lan_sockets=_NoLan)
     return {
         "guest_bind": "::",
         **options,
         "bind": "127.0.0.1",
         "relay": "",
+        "port_mapping": False,
         "settings": settings,
         "surroundings": surroundings,
     }

@@ -75,8 +75,9 @@ class TerminalScreens:
         if url:
             _write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
         elif len(hosting.computers) == 1 and not is_tryout():
-            if hosting.code != hosting.ticket:  # `/ticket` cannot be typed later
-                _write(f"If the code does not work, others can join with this ticket: {hosting.ticket}")
+            state = self._overlay._model.state(with_players=False)
+            if state.code and not state.needs_ticket:  # `/ticket` cannot be typed later
+                _write(f"If the code fails on this network, try this ticket: {hosting.ticket}")
             self._is_inviting = self._is_interactive and _keyboard.shared is not None
         if self._is_inviting:
             _write("The game opens when another player has joined, or when you press Enter.")

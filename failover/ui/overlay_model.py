@@ -11,6 +11,7 @@ from typing import Any, Literal
 
 from failover import Epoch, HostChanged, MemberId, Prompt, fingerprint
 from failover.hosting import Hosting
+from failover.hosting.script_handle import ScriptHosting
 from failover.rooms import (
     Computer,
     EventsMissed,
@@ -28,10 +29,12 @@ from failover.rooms import (
     SeatRequested,
     SplitEnded,
 )
+from failover.ui.launcher import room_of
 
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
+OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded port."
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
 """A host also seems silent to a player whose own computer was frozen or offline."""
 _SHOWN_AS_THEY_ARE = (
@@ -99,6 +102,16 @@ class OverlayState:
     """Whether this player is no longer in the game."""
     has_ended: bool = False
     """Whether the prompt has the text with which a server script has ended the game."""
+    reach_text: str = ""
+    """Where the code works, and who should get the ticket instead. It is "" while that is unknown."""
+    needs_ticket: bool = False
+    """Whether the ticket may reach friends whom the code does not. Offer to copy it then."""
+    is_alone: bool = False
+    """Whether no other player is connected, so that this one is probably about to invite some."""
+    warning: str = ""
+    """A lasting problem with the network, which a notice has announced: that one player's crash would pause the
+    game, or that port mapping has failed.
+    """
 
 
 class OverlayModel:
@@ -115,6 +128,9 @@ class OverlayModel:
         self, game: Room[Any, Any, Any] | Hosting, *, lobby: LobbyMode = True, bots: bool = False
     ) -> None:
         self._game = game
+        self._link = room_of(game)._link
+        self._crash_warning = ""
+        """The latest one that became a notice."""
         self._lobby = lobby
         self._has_sent_ready = False
         self._has_bots = bots
@@ -150,6 +166,9 @@ class OverlayModel:
         """
         game = self._game
         prompt = game.prompt
+        invitation = self._link.invitation
+        crash_warning = self._link.crash_warning.text
+        code = self._short_code()
         lobby_text = ""
         lobby_actions: tuple[LobbyAction, ...] = ()
         if isinstance(game, Room) and self._shows_lobby(game):
@@ -157,9 +176,10 @@ class OverlayModel:
             lobby_actions = self._lobby_actions(game)
         players: tuple[PlayerRow, ...] = ()
         if with_players or lobby_text:
-            players = _room_rows(game) if isinstance(game, Room) else _hosting_rows(game)
+            next_host = "" if crash_warning else game.next_host_name  # no computer may be able to take over
+            players = _room_rows(game, next_host) if isinstance(game, Room) else _hosting_rows(game, next_host)
         return OverlayState(
-            code=self._short_code(),
+            code=code,
             ticket=game.ticket,
             host_name=game.host_name,
             prompt=prompt,
@@ -170,7 +190,18 @@ class OverlayModel:
             is_match_over=isinstance(game, Room) and game.phase == "over",
             is_closed=game.is_closed,
             has_ended=isinstance(game, Hosting) and game.has_ended,
+            reach_text=self._reach_text() if code else "",
+            needs_ticket=invitation.needs_ticket,
+            is_alone=invitation.is_alone,
+            warning=crash_warning or invitation.mapping_problem,
         )
+
+    def _reach_text(self) -> str:
+        invitation = self._link.invitation
+        has_own_sockets = isinstance(self._game, Hosting) and not isinstance(self._game, ScriptHosting)
+        if has_own_sockets and invitation.may_reach_internet:
+            return f"{invitation.reach_text} {OWN_SOCKETS}"
+        return invitation.reach_text
 
     def _short_code(self) -> str:
         code = self._game.code
@@ -213,6 +244,10 @@ class OverlayModel:
         if code and self._code not in ("", code) and not self._game.is_closed:
             self.notify(describe_new_code(code))
         self._code = code or self._code
+        warning = self._link.crash_warning.text
+        if warning not in ("", self._crash_warning):
+            self.notify(warning)
+        self._crash_warning = warning
         self._get_ready()  # a resumed room enters its lobby later
 
     def _follow_host(self, name: str) -> None:
@@ -298,9 +333,8 @@ def _describe_lobby(room: Room[Any, Any, Any]) -> str:
     return f"Waiting for {', '.join(each.name for each in awaited)} to get ready."
 
 
-def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
+def _room_rows(room: Room[Any, Any, Any], next_host_name: str) -> tuple[PlayerRow, ...]:
     own_id = fingerprint(MemberId(room.player.id))
-    next_host_name = room.next_host_name
     computers = {each.player_id: _computer_row(each, own_id, next_host_name) for each in room.computers}
     is_playing = room.phase == "playing"
     rows = []
@@ -320,10 +354,9 @@ def _room_rows(room: Room[Any, Any, Any]) -> tuple[PlayerRow, ...]:
     return tuple(rows)
 
 
-def _hosting_rows(hosting: Hosting) -> tuple[PlayerRow, ...]:
+def _hosting_rows(hosting: Hosting, next_host_name: str) -> tuple[PlayerRow, ...]:
     computers = hosting.computers
     owner_id = next((each.player_id for each in computers if each.is_connected), "")
-    next_host_name = hosting.next_host_name
     rows = []
     for computer in computers:
         row = _computer_row(computer, hosting.player_id, next_host_name)

@@ -164,7 +164,7 @@ class OverlayView(Screen):
         self._notices.update(self._model.take_notices(), self._frame_at, capacity=1 if self.dialog else 3)
 
     def _copy(self, text: str, what: str) -> None:
-        self._toolkit.copy(text)
+        super()._copy(text, what)
         self._model.notify(f"The {what} is on the clipboard.")
 
     def _ask_to_kick(self, player_id: str) -> None:
@@ -238,17 +238,27 @@ class OverlayView(Screen):
         warning = state.prompt.text if state.prompt is not None and not state.prompt.is_urgent else ""
         if self.caption:  # the list of players has it
             warning = ""
-        card = CardBuilder(style, max(width, 280) if warning else width, padding=6)
+        footnote = warning or self._invitation_hint()
+        card = CardBuilder(style, max(width, 280) if footnote else width, padding=6)
         dot = theme.good if state.host_name and state.prompt is None else theme.warning
         card.add_box(Rect(10, 11, 8, 8), dot, radius=4)
         card.add_text(code, 24, 15, theme.text, SMALL_SIZE, is_bold=True)
         card.add_text(host, 24 + code_width, 15, theme.hint, SMALL_SIZE)
         card.add_button(Rect(card.right - key_width, 6, key_width, 18), Button("open", key, self._toggle), 11)
         card.y = 24 + GAP
-        if warning and not self._is_open:
+        if footnote and not self._is_open:
             card.left = 10
-            card.append_paragraph(warning, theme.warning, SMALL_SIZE)
+            card.append_paragraph(footnote, theme.warning if warning else theme.hint, SMALL_SIZE)
         return card.finish(takes_clicks=False)
+
+    def _invitation_hint(self) -> str:
+        """Return where the code works, until a friend has joined, unless the list of players shows that."""
+        state = self._state
+        if not state.is_alone or state.prompt is not None or state.lobby_text or self.caption:
+            return ""
+        if state.reach_text and state.needs_ticket:
+            return f"{state.reach_text} Press {self._key.upper()} to copy the ticket."
+        return state.reach_text
 
     def _notice(self, style: Style, text: str, width_max: float) -> Card:
         card = CardBuilder(style, min(width_max, style.width_of(text[:400]) + 34), padding=8)
@@ -314,6 +324,10 @@ class OverlayView(Screen):
         card = CardBuilder(style, DIALOG_WIDTH)
         card.add_text(state.code, card.right, card.y + 10, style.theme.text, 20, is_bold=True, align="right")
         card.append_heading("Lobby" if state.lobby_text else "Players", style.theme.hint)
+        if state.reach_text:
+            card.append_paragraph(state.reach_text, style.theme.hint, SMALL_SIZE)
+        if state.warning:
+            card.append_paragraph(state.warning, style.theme.warning, SMALL_SIZE)
         if state.prompt is not None:
             card.append_paragraph(state.prompt.text, style.theme.text, SMALL_SIZE)
             self._append_choices(card, state.prompt)
@@ -385,4 +399,4 @@ def tryout_name(game: OpenGame) -> str:
 
 def _question(prompt: Prompt[Any] | None) -> object:
     """Return what identifies a prompt's buttons. It ignores the countdown."""
-    return prompt and (prompt.choices, prompt.is_urgent)
+    return prompt and (prompt.choices, prompt.is_urgent, bool(prompt.ticket))

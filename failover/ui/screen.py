@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Any, Protocol
 
 from failover import Prompt
@@ -42,6 +43,7 @@ class Screen:
         self._toolkit = toolkit
         self._theme = theme
         self._hovered = ""
+        self._copied = ""
         self._selected = ""
         self._pressed: dict[int, str] = {}
         """Each mouse button whose press this screen has taken, with the name of the target under it."""
@@ -87,7 +89,15 @@ class Screen:
     def _guarded(self, button: Button) -> Button:
         return replace(button, is_enabled=self._delay_s <= 0)
 
+    def _copy(self, text: str, what: str) -> None:
+        self._toolkit.copy(text)
+        self._copied = text
+
     def _append_choices(self, card: CardBuilder, prompt: Prompt[Any]) -> None:
+        if prompt.ticket:
+            label = "Ticket copied" if prompt.ticket == self._copied else "Copy ticket"
+            card.append_paragraph("Or send them your ticket.", card.style.theme.text)
+            card.append_buttons([Button("return ticket", label, partial(self._copy, prompt.ticket, "ticket"))])
         for choice in prompt.choices:
             card.y += GAP / 2
             card.append_buttons([self._guarded(Button(choice.name, choice.label, choice.choose))])

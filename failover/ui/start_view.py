@@ -51,7 +51,7 @@ class StartView(Screen):
         self._dots = "." * (1 + int(3 * now) % 3)
         self._count_frame(now)
         prompt = self._model.prompt
-        choices = prompt and prompt.choices
+        choices = prompt and (prompt.choices, bool(prompt.ticket))
         if choices != self._choices:
             self._choices = choices
             self._size = (0, 0)

@@ -242,12 +242,13 @@ class Overlay:
         word, _, argument = line.partition(" ")
         prompt = self._transcript.prompt
         state = self._model.state()
+        ticket = state.ticket or (prompt.ticket if prompt else "")
         offers: dict[str, Callable[[], object]] = {f"/{each.name}": each.run for each in state.lobby_actions}
         offers |= {f"/{each.name}": each.choose for each in (prompt.choices if prompt else ())}
         commands: dict[str, Callable[[], object]] = {
             "/help": lambda: _write(f"{_HELP}\n{describe_prompt(prompt)}".rstrip()),
             "/players": lambda: _write(_describe_players(state)),
-            "/ticket": lambda: _write(state.ticket or "There is no ticket until the game is running."),
+            "/ticket": lambda: _write(ticket or "There is no ticket until the game is running."),
             "/kick": lambda: self._kick(argument.strip()),
         }
         if command := (commands | offers).get(word.lower()):
@@ -277,7 +278,7 @@ class Overlay:
 _HELP = """\
   /players    List the players, with ping, fitness and the next host.
   /kick NAME  Remove a player. Only the owner can do this.
-  /ticket     Show a long invitation, for networks on which the code does not work.
+  /ticket     Show a long invitation, for friends whom the code does not reach.
   Press Ctrl+C to quit."""
 _SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *HINTS)]
 
@@ -289,7 +290,8 @@ def _call_later(delay_s: float, function: Callable[..., None], *arguments: objec
 
 
 def _describe_players(state: OverlayState) -> str:
-    return "\n".join(f"  {each.name}: {', '.join(_details(each)) or 'connected'}" for each in state.players)
+    rows = [f"  {each.name}: {', '.join(_details(each)) or 'connected'}" for each in state.players]
+    return "\n".join([*rows, state.warning]).rstrip()
 
 
 def _details(row: PlayerRow) -> list[str]:

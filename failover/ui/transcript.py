@@ -70,6 +70,8 @@ class Transcript:
         if self._is_new("code", invitation) and describe_new_code(invitation) not in notices:
             lines.append(f"Code: {invitation}")
         lines += self._follow_pause(events)
+        if not is_over and not (state.prompt and state.prompt.is_urgent):
+            lines += self._describe_reach(state, now)
         is_greeting = "host" not in self._printed
         host = [] if is_over else self._name_host(state.host_name, notices, events, now)
         notices = [each for each in notices if each not in self._early_notices]
@@ -89,6 +91,16 @@ class Transcript:
         self._early_notices += notices
         self._has_printed_wait = False  # this prompt knows nothing about the server
         return [*self._follow_pause(unread), *notices, *self._show_prompt(prompt, now)]
+
+    def _describe_reach(self, state: OverlayState, now: float) -> list[str]:
+        has_lasted = self._has_lasted("reach", state.reach_text, now)
+        if not has_lasted or not state.reach_text or not self._is_new("reach", state.reach_text):
+            return []
+        if not state.needs_ticket:
+            return [state.reach_text]
+        if self.has_keyboard:
+            return [f"{state.reach_text} Type /ticket to show the ticket."]
+        return [state.reach_text, f"Ticket: {state.ticket}"]
 
     def _follow_pause(self, events: Sequence[object]) -> list[str]:
         """Return a line if these events end a pause that was printed."""
@@ -124,6 +136,8 @@ class Transcript:
             self._has_printed_wait = is_urgent and not prompt.choices and not self._is_paused
         elif before is not None:
             lines += _confirm_choice(before, prompt)
+        if prompt.ticket and (before is None or before.ticket != prompt.ticket):
+            lines.append(f"Or send them your ticket: {prompt.ticket}")
         if before is None or _describe_choices(before) != _describe_choices(prompt):
             lines += _describe_choices(prompt)
         if lines:

@@ -148,6 +148,8 @@ class PortMapper:
     ) -> None:
         self.address: Address | None = None
         """The public address that the router forwards to the socket, or None."""
+        self.failure: MappingFailed | None = None
+        """Why there is no `address`, unless this computer needs none or the first attempt is still running."""
         self.first_attempt_done = trio.Event()
         self._bound, self._on_change = bound, on_change
         self._clock, self._entropy, self._find = clock, entropy, find
@@ -188,13 +190,15 @@ class PortMapper:
             if isinstance(error, NoResponse) and self.address and self._clock() < self._expires_at:
                 return min(delay_s, RENEW_S, self._expires_at - self._clock())
             self._set_address(None)
-            if isinstance(error, NotBehindNat):
+            self.failure = None if isinstance(error, NotBehindNat) else error
+            if self.failure is None:
                 self._log_once(logging.INFO, f"port mapping is not needed: {error.cause}")
             else:
                 self._log_once(logging.WARNING, f"port mapping failed: {error}")
             return delay_s
         lease_s = min(mapping.lease_s, LEASE_S)
         self._expires_at, self._retry_s = self._clock() + lease_s, RETRY_FIRST_S
+        self.failure = None
         self._set_address(mapping.address)
         self._log_once(logging.INFO, f"the router forwards {mapping.address} to this member ({mapping.protocol})")
         return max(RENEW_MIN_S, min(lease_s / 2, RENEW_S))

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address
+from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple, Protocol
 
 from failover.net.addresses import Address
 
 ALLOW_MAPPING = "allow port mapping for this computer in the router's settings"
+CARRIER_GRADE_NAT = IPv4Network("100.64.0.0/10")
 
 
 class MappingFailed(Exception):
@@ -21,6 +22,14 @@ class MappingFailed(Exception):
     def __init__(self, cause: str, remedy: str = "") -> None:
         super().__init__(f"{cause}; {remedy}, or use a relay" if remedy else f"{cause}; use a relay")
         self.cause, self.remedy = cause, remedy
+
+    @property
+    def player_text(self) -> str:
+        """The failure and the next step, in a player's words."""
+        start = "The router did not open a port for friends in other homes."
+        if not self.remedy:
+            return f"{start} Let a friend host."
+        return f"{start} {self.remedy[0].upper()}{self.remedy[1:]}, and reopen the game. Or let a friend host."
 
 
 class NoResponse(MappingFailed):
@@ -51,6 +60,17 @@ class NoPublicAddress(MappingFailed):
         )
         super().__init__(cause)
         self.external_ip = external_ip
+
+    @property
+    def player_text(self) -> str:
+        """See `MappingFailed`."""
+        if self.external_ip is None:
+            cause = "it is offline, or behind a second router or carrier-grade NAT"
+        elif IPv4Address(self.external_ip) in CARRIER_GRADE_NAT:
+            cause = "your internet provider uses carrier-grade NAT"
+        else:
+            cause = "it is behind a second router or carrier-grade NAT"
+        return f"The router cannot open a port for friends in other homes, because {cause}. Let a friend host."
 
 
 class Mapping(NamedTuple):

@@ -79,6 +79,11 @@ class LinkMonitor:
         self._exchange_reports()
         self.count_failures_survived()
 
+    @property
+    def are_links_independent(self) -> bool:
+        """Whether all connected members reach each other without the help of a third member."""
+        return not self._connectivity.via_member and not self._connectivity.broken
+
     def _exchange_reports(self) -> None:
         """Connect to missing members, send the reports that are due, and evaluate the received reports."""
         now, active = self._loop.clock(), self._context.active_members()
@@ -112,10 +117,13 @@ class LinkMonitor:
         # Only the leader receives frequent datagrams from every member. The others rely on its presence reports.
         present = self._heard_from(view.members) if view.role is Role.LEADER else self._connected_to_cluster()
         present = (present & view.members) - (view.exited if view.role is Role.LEADER else frozenset())
+        before = self.failures_survived
         # The previous membership counts too. If the leader failed now, other members might still be using it.
         self.failures_survived = min(
             (failures_survived(each, present, self._connectivity) for each in view.memberships), default=-1
         )
+        if self.failures_survived != before:
+            self._context.lifecycle.notify_status()
         self.survives_crash = self.failures_survived > 0 or self._would_continue_alone(present)
         return self.failures_survived
 

@@ -94,6 +94,27 @@ class OwnAddress:
         """The public address that the router forwards to this member, if there is one."""
         return (self._mapper.address,) if self._mapper and self._mapper.address else ()
 
+    @property
+    def forwarded(self) -> list[Address]:
+        """The public addresses that the router has mapped, or that the application has configured."""
+        given = replace(self._startup.info, addresses=self._startup.given).parsed_addresses()
+        return [each for each in (*self._mapped, *given) if ip_of(each).is_global]
+
+    @property
+    def maps_port(self) -> bool:
+        """Whether this member asks the router to forward its port."""
+        return self._mapper is not None
+
+    @property
+    def is_waiting_for_router(self) -> bool:
+        """Whether the first attempt to map the port is still running."""
+        return self._mapper is not None and not self._mapper.first_attempt_done.is_set()
+
+    @property
+    def mapping_problem(self) -> str:
+        """Why the port is not mapped and what to do about it, in a player's words, or ""."""
+        return self._mapper.failure.player_text if self._mapper and self._mapper.failure else ""
+
     async def wait_for_port_mapping(self) -> None:
         """Wait briefly for the first attempt to map the port, so that the first ticket has the mapped address."""
         if self._mapper is not None:

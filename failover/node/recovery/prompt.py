@@ -46,6 +46,11 @@ class Prompt(Generic[Result]):
     """The whole seconds until this computer continues alone by itself, or None if no countdown is running."""
     is_urgent: bool
     """False while the game runs and the player has chosen to keep it. Do not cover the game then."""
+    ticket: str = field(default="", repr=False)
+    """A ticket that leads the missing players back if this computer's public address has changed, or "".
+
+    Offer to copy it. It admits no new player.
+    """
 
     def find(self, name: str) -> Choice[Result] | None:
         """Return the choice with this name, or None if it is not offered."""

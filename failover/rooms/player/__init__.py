@@ -15,6 +15,7 @@
     live.py           exchanges the players' live values
     connectivity.py   pauses, splits and host migrations
     invitation.py     the room's code, ticket and listing
+    crash_warning.py  warns that the loss of one computer would pause the game
     guest_url.py      the address for phones
     seat_requests.py  the phones that are waiting for an owner's approval
     link.py           connects these parts to the current member

@@ -29,6 +29,10 @@ SEARCH_S = 15.0
 """How long the search for the running game may take before the pause gives advice."""
 TRY_CURRENT_CODE = "If others are still playing, reopen the game on this computer with the code that they see."
 """A kick revokes the code. If all known members have gone too, only the new code leads to the game."""
+ASK_FOR_TICKET = (
+    "If they are online, their internet addresses may have changed. Ask one of them for a new ticket, reopen the "
+    "game on this computer, and enter the ticket in place of a code."
+)
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
 CANNOT_CONTINUE = "You cannot continue alone now."
@@ -57,6 +61,8 @@ class Connectivity:
         self.status = Interruption()
         self.ending = ""
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
+        self.return_ticket = ""
+        """See `Prompt.ticket`. It applies while the advice is `ASK_FOR_TICKET`."""
         self._is_prompt_used = False
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
@@ -235,7 +241,12 @@ class Connectivity:
     def _advice(self) -> str:
         if name := self._search.answers.paused_newcomer:
             return f"{name} joined after you and is also waiting. Ask {name} who is missing now."
-        return TRY_CURRENT_CODE
+        if self._internals is None or not self._internals.reach.needs_new_ticket:
+            return TRY_CURRENT_CODE
+        if (ticket := self._internals.reach.return_ticket()) != self.return_ticket:
+            self.return_ticket = ticket
+            self._notifier.notify()
+        return ASK_FOR_TICKET
 
     def _report_obstacle(self) -> None:
         """Emit an event too, because a copy that is running has no pause in which to show the obstacle."""

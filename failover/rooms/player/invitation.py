@@ -8,7 +8,9 @@ from typing import Any, Literal, NoReturn
 import trio
 
 from failover import Closed, Member
+from failover.net.interfaces import Networks
 from failover.node.member_internals import MemberInternals
+from failover.node.membership.reach import TicketReach
 from failover.rooms.events import ReachChanged
 from failover.rooms.game import Game
 from failover.rooms.player.notifier import Notifier
@@ -18,9 +20,16 @@ from failover.util.signals import Poller
 
 POLL_S = 0.25
 TITLE_NAME_MAX = 16
-RELAY_POLL_S = 1.0
+REACH_POLL_S = 1.0
 OUTAGE_POLLS = 5
 """An outage is announced only after this many polls, because a relay's restart needs no attention."""
+PORT_OPENED = "The router has opened a port for friends in other homes."
+TICKET_HINTS = {
+    "forwarded": "Send the ticket to friends in other homes.",
+    "peer": "Friends in other homes can try the ticket.",
+    "public": "Friends in other homes can try the ticket.",
+    "vpn": "Friends on your VPN can try the ticket.",
+}
 
 
 class RoomInvitation:
@@ -34,6 +43,33 @@ class RoomInvitation:
         self.saved_code = ""
         """The code of a saved room that has opened paused. It leads the other players to their own copies."""
         self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
+        self.mapping_problem = ""
+        """Why the router has opened no port and what to do about it, if friends in other homes need one."""
+        self.is_alone = True
+        """Whether no other player is connected."""
+        self._route: TicketReach | Literal["relay"] = "unknown"
+        self._networks: Networks | None = None
+        self._is_relay_lost = False
+
+    @property
+    def reach_text(self) -> str:
+        """See `OverlayState.reach_text`."""
+        route = self._route
+        if route == "unknown":
+            return ""
+        if route == "relay":
+            return "The code works over the internet."
+        return f"The code works only on this network. {TICKET_HINTS.get(route, '')}".rstrip()
+
+    @property
+    def may_reach_internet(self) -> bool:
+        """Whether the code or the ticket may work from another home without a VPN."""
+        return self._route in ("relay", "forwarded", "peer", "public")
+
+    @property
+    def needs_ticket(self) -> bool:
+        """See `OverlayState.needs_ticket`."""
+        return self._route in TICKET_HINTS
 
     @property
     def code_or_ticket(self) -> str:
@@ -60,39 +96,61 @@ class RoomInvitation:
                 with suppress(Closed):  # this task is about to be canceled
                     member.keep_invitation(listed=title, is_hidden=is_full or bool(room.ending))
             if invitation is not None and (invitation.code, invitation.ticket) != (self.code, self.ticket):
+                self._networks = await MemberInternals(member).list_networks()
                 self.code = invitation.code
                 self.ticket = invitation.ticket
-                self._update_reach(member)
                 self._notifier.notify()
+            self.is_alone = sum(each.is_connected for each in room.people) <= 1
+            self._update_reach(member)
             if self.ticket:
                 await poller.wait(is_idle=True)
             else:  # opening the room waits for the first ticket
                 await changed.wait()
 
     async def report_reach(self, member: Member[RoomView]) -> None:
-        """Keep `reach` up to date, and emit `ReachChanged` when the relay is lost and when it is back."""
-        if MemberInternals(member).relay_status() is None:
+        """Emit `ReachChanged` when the relay or the port mapping has failed, and when it is back."""
+        internals = MemberInternals(member)
+        if internals.relay_status() is None and not internals.own_address.maps_port:
             return
         failed_polls = 0
         while True:
-            await trio.sleep(RELAY_POLL_S)
-            problem = self._update_reach(member)
-            if self.reach == "internet" and failed_polls >= OUTAGE_POLLS:
+            await trio.sleep(REACH_POLL_S)
+            relay = internals.relay_status()
+            failed_polls = failed_polls + 1 if relay is not None and relay.problem and self.ticket else 0
+            if relay is not None and failed_polls == OUTAGE_POLLS:
+                self._is_relay_lost = True
+                self._notifier.notify(ReachChanged("lan", relay.problem))
+            self._update_reach(member)
+            if self.reach == "internet" and self._is_relay_lost:
+                self._is_relay_lost = False
                 self._notifier.notify(ReachChanged("internet", ""))
-            failed_polls = failed_polls + 1 if problem else 0
-            if failed_polls == OUTAGE_POLLS:
-                self._notifier.notify(ReachChanged("lan", problem))
+            self._report_mapping(internals.own_address.mapping_problem)
 
-    def _update_reach(self, member: Member[RoomView]) -> str:
-        """Set `reach`, and return why the relay is unavailable, or ""."""
+    def _report_mapping(self, problem: str) -> None:
+        """A failure needs no attention while the relay or another player's address lets friends in."""
+        if self._route in ("relay", "forwarded", "peer"):
+            problem = ""
+        elif self._route == "unknown":
+            return
+        if problem == self.mapping_problem:
+            return
+        self.mapping_problem = problem
+        if problem or self._route == "forwarded":
+            self._notifier.notify(ReachChanged("lan", problem)._reword(problem or PORT_OPENED))
+
+    def _update_reach(self, member: Member[RoomView]) -> None:
         if not self.ticket:
-            return ""
-        relay = MemberInternals(member).relay_status()
-        if relay is None:
-            self.reach = "lan"
-            return ""
-        self.reach = "internet" if relay.is_connected else "lan"
-        return relay.problem
+            return
+        internals = MemberInternals(member)
+        relay = internals.relay_status()
+        self.reach = "internet" if relay is not None and relay.is_connected else "lan"
+        before = self._route
+        if self.reach == "internet":
+            self._route = "relay"
+        elif relay is None or self._is_relay_lost:
+            self._route = internals.reach.of_ticket(self.ticket, self._networks)
+        if self._route != before:
+            self._notifier.notify()
 
     def _title(self, room: RoomState) -> str:
         owner = next((each.name[:TITLE_NAME_MAX].strip() for each in room.people if each.is_owner), None)

@@ -29,6 +29,7 @@ from failover.node.member_internals import MemberInternals
 from failover.rooms.events import MoveRejected, MovesDiscarded
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
+from failover.rooms.player.crash_warning import CrashWarning
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.invitation import RoomInvitation
 from failover.rooms.player.lag import report_lag
@@ -89,6 +90,7 @@ class Link:
         self.live = LiveValues(self.notifier.run_soon, is_streamed=schema.is_streamed)
         self.connectivity = Connectivity(self.notifier, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
+        self.crash_warning = CrashWarning(self.notifier)
         self.guest_url = GuestUrl(self.notifier)
         self.seat_requests = SeatRequests()
         self.call_counts: Counter[str] = Counter()

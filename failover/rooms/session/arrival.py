@@ -17,6 +17,7 @@ import trio
 import failover
 from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
 from failover.encoding.displayed_text import displayed_name
+from failover.node.membership.reach import is_return_ticket
 from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
@@ -140,6 +141,11 @@ class Arrival:
         return await self._join_as_newcomer(ticket)
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
+        if is_return_ticket(ticket):
+            raise NotAdmitted(
+                "That ticket only leads players back into their paused game. Enter the name under which you "
+                "played it on this computer, or ask for a new ticket once the game is running."
+            )
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S
         try:
             return await self._open_new(ticket)

@@ -122,7 +122,7 @@ def check_option_names(network: dict[str, Any]) -> None:
         if name not in _NETWORK_OPTIONS:
             raise TypeError(
                 f"unknown option {name!r}; besides its named arguments, this function takes only network options "
-                "such as bind, port, addresses, relay and settings"
+                "such as bind, port, addresses, relay, port_mapping and settings"
             )
 
 

@@ -262,6 +262,7 @@ class Session:
             nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)
+            nursery.start_soon(link.crash_warning.keep_current, member)
             nursery.start_soon(link.connectivity.keep_pause_current)
             nursery.start_soon(link.connectivity.follow_ending, member)
             nursery.start_soon(continue_when_asked, member)

@@ -15,6 +15,7 @@ from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary
 
 ALONE = "  Type /alone: Continue alone. You lose any moves that only the missing players have."
+LAN_ONLY = "The code works only on this network."
 FITNESS = {"Ada": 100, "Ben": 60, "Cyn": 140}
 """These decide the elections, but differ too little for a handover."""
 
@@ -99,7 +100,7 @@ async def test_a_crash_a_return_a_kick_and_the_next_day(start, kind):
     started = ["The match has started."] if kind == "room" else []
     in_progress = ["The match is in progress."] if kind == "room" else []
     ada, ben, cyn = await gather(start, kind)
-    greeting = ["Code: CODE", "Ada is the host. Type /help for the commands."]
+    greeting = ["Code: CODE", LAN_ONLY, "Ada is the host. Type /help for the commands."]
     assert ada.read() == [*greeting, "Ben joined.", "Cyn joined.", *started]
     assert ben.read() == [*greeting, "Cyn joined.", *started]
     assert cyn.read() == [*greeting, *started]
@@ -108,7 +109,7 @@ async def test_a_crash_a_return_a_kick_and_the_next_day(start, kind):
     await trio.sleep(10)
     ada = await start("Ada", ben.game.code)
     assert ben.read() == cyn.read() == ["Lost contact with Ada. Cyn is now the host.", "Ada reconnected."]
-    assert ada.read() == ["Code: CODE", "Cyn is the host. Type /help for the commands.", *in_progress]
+    assert ada.read() == ["Code: CODE", LAN_ONLY, "Cyn is the host. Type /help for the commands.", *in_progress]
 
     cyn.laptop.turn_wifi_off()
     await trio.sleep(20)
@@ -140,6 +141,7 @@ async def test_a_crash_a_return_a_kick_and_the_next_day(start, kind):
         ALONE,
         "If others are still playing, reopen the game on this computer with the code that they see.",
         "The game has resumed.",
+        LAN_ONLY,
         "Ada is the host. Type /help for the commands.",
         *in_progress,
     ]

@@ -40,7 +40,7 @@ class Steps(trio.abc.Instrument):
 def count_calls(monkeypatch, cls, name):
     calls = []
     method = getattr(cls, name)
-    monkeypatch.setattr(cls, name, lambda *arguments: calls.append(arguments) or method(*arguments))
+    monkeypatch.setattr(cls, name, lambda *args, **options: calls.append(args) or method(*args, **options))
     return calls
 
 

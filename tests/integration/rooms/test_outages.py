@@ -12,7 +12,7 @@ from failover.net.addresses import Address
 from failover.node.bootstrap import archives
 from failover.node.recovery.pauses.countdown import Wait
 from failover.rooms import InvalidMove, LocalRoom, MoveRejected, MovesDiscarded, Paused, Split, tick
-from failover.rooms.player.connectivity import TRY_CURRENT_CODE
+from failover.rooms.player.connectivity import ASK_FOR_TICKET, TRY_CURRENT_CODE
 from tests.support.tiers import grid, long, long_except
 from tests.support.world import DELAY_S, virtual_surroundings
 from tests.unit.rooms.support.games import Diary, Journal
@@ -60,12 +60,12 @@ async def check_reunion(*laptops):
     assert [event for each in laptops for event in each.seen(Split, MovesDiscarded, MoveRejected)] == []
 
 
-async def check_waits(*laptops, because=None):
+async def check_waits(*laptops, because=None, advice=TRY_CURRENT_CODE):
     await trio.sleep(4 * AFTER_S)
     for laptop in laptops:
         assert laptop.room.is_paused and laptop.room.pause.continue_after_s is None
         if because is not None:
-            assert str(laptop.room.pause).endswith(f"because {because.value}. {TRY_CURRENT_CODE}")
+            assert str(laptop.room.pause).endswith(f"because {because.value}. {advice}")
 
 
 @pytest.mark.parametrize(("game", "stride"), grid([Impatient, Looping], [1, 3], in_ci=[(Impatient, 3)]))
@@ -299,7 +299,7 @@ async def test_players_over_the_internet_wait_if_they_have_no_relay(party):
     ben = await party.open(Impatient, "Ben", ada.room.ticket, at=Address("12.0.0.1", 1))
     await trio.sleep(3)
     party.air.cut.add(ada.transport.address)
-    await check_waits(ada, ben, because=Wait.NO_RELAY)
+    await check_waits(ada, ben, because=Wait.NO_RELAY, advice=ASK_FOR_TICKET)
 
 
 async def test_a_resumed_room_shows_its_code_and_waits(party):

@@ -1,0 +1,44 @@
+"""Notices when three or more computers are playing, and yet the loss of one would pause the game."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from failover import Member
+from failover.node.member_internals import MemberInternals
+from failover.rooms.player.notifier import Notifier
+from failover.rooms.protocol.view import RoomView
+from failover.util.signals import Poller
+
+POLL_S = 0.5
+WARN_AFTER_S = 5.0
+"""The state is normal for a moment after a player has joined or left, until the cluster has chosen new voters."""
+ONLY_LINK = (
+    "One player is the only link between the others. If that player drops out, the game pauses. To prevent that, "
+    "another home needs port mapping (UPnP), or the game needs a relay."
+)
+TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
+
+
+class CrashWarning:
+    """Any thread may read `text`, which is "" unless there is a warning to show."""
+
+    def __init__(self, notifier: Notifier) -> None:
+        self._notifier = notifier
+        self.text = ""
+
+    async def keep_current(self, member: Member[RoomView]) -> NoReturn:
+        """Update `text`, and wake the program whenever it changes."""
+        poller = Poller(MemberInternals(member).status_changed, POLL_S)
+        exposed_s = 0.0
+        while True:
+            players = sum(each.is_connected and not each.is_witness for each in member.members)
+            is_exposed = players >= 3 and member.failures_survived == 0
+            exposed_s = exposed_s + POLL_S if is_exposed else 0.0
+            text = ""
+            if exposed_s > WARN_AFTER_S:
+                text = TOO_MANY_OFFLINE if MemberInternals(member).are_links_independent else ONLY_LINK
+            if text != self.text:
+                self.text = text
+                self._notifier.notify()
+            await poller.wait(is_idle=bool(text) or not is_exposed)
