@@ -114,7 +114,8 @@ class Settings:
     If the router agrees, its public address comes first in this member's tickets, so players on other networks can
     join without a relay. If not, the member logs a warning and works as usual. An invitation that is created right
     after opening waits up to four seconds for the router. The mapping is removed when the member closes, and
-    expires within ten minutes of a crash. Members may use different values.
+    expires within ten minutes of a crash. Members may use different values. The keyword argument `port_mapping`
+    overrides this setting.
     """
     exit_notice: bool = True
     """Whether a watchdog process notifies the other members when this process dies.

@@ -45,8 +45,10 @@ def relay_problem(message: str) -> tuple[str, str] | None:
     return next(found, None) if "the relay " in message else None
 
 
-def code_reach(relay: failover.RelayStatus | None, how: str) -> str:
+def code_reach(relay: failover.RelayStatus | None, how: str, *, maps_port: bool = False) -> str:
     """Describe where the short code works. `how` is `IN_SETTINGS` or `WITH_OPTION`."""
+    if relay is None and maps_port:
+        return "Works on this network only. Friends in other homes can try the ticket."
     if relay is None:
         return f"Works on this network only. To play over the internet, set a relay {how} and host a new game."
     if relay.is_connected:

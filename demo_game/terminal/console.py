@@ -60,10 +60,11 @@ def invitation_with(ticket: str) -> str:
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
 
-def code_lines(code: str, relay: failover.RelayStatus | None) -> tuple[str, str]:
+def code_lines(code: str, relay: failover.RelayStatus | None, *, maps_port: bool) -> tuple[str, str]:
     """Return a line with the short code, and a line that explains where the code works."""
     where = "anywhere" if relay is not None and relay.is_connected else "on this network"
-    return f"Players {where} can join with the code:  {code}", f"  {code_reach(relay, WITH_OPTION)}"
+    reach = code_reach(relay, WITH_OPTION, maps_port=maps_port)
+    return f"Players {where} can join with the code:  {code}", f"  {reach}"
 
 
 class Terminal:
@@ -224,7 +225,7 @@ def _status_lines(client: Client) -> list[str]:
     if ticket and is_lobby:
         lines.append(invitation_with(ticket))
     if client.code and client.status is not None:
-        lines += code_lines(client.code, client.status.relay)
+        lines += code_lines(client.code, client.status.relay, maps_port=client.config.map_port)
     elif client.code_error:
         lines.append(f"  Could not create a code. {client.code_error}")
     if client.was_kicked and is_lobby:

@@ -84,7 +84,7 @@ def play_headless(config: SessionConfig, output: Callable[[str], None]) -> None:
         if ticket and client.code not in ("", code) and client.status is not None:
             code = client.code
             output(f"Short code: {code}")
-            output(code_reach(client.status.relay, WITH_OPTION))
+            output(code_reach(client.status.relay, WITH_OPTION, maps_port=config.map_port))
         return True
 
     run_client(config, print_invitation, output)

@@ -21,6 +21,7 @@ from failover.net import host_names as names
 from failover.net.addresses import Address
 from failover.net.host_names import HostName
 from failover.net.relay.names import RelayName
+from failover.net.secrets import KNOWN_KEY
 
 PREFIX = "failover1-"
 _QUOTES = "\"'`<>\u2018\u2019\u201c\u201d\u201e\u00ab\u00bb"
@@ -110,6 +111,11 @@ class Ticket:
         return f"Ticket(cluster={self.cluster.hex()[:6]}, invite={self.fingerprint()})"
 
     __str__ = __repr__
+
+    @property
+    def has_invite(self) -> bool:
+        """False for the ticket of a paused cluster, which only leads existing members back."""
+        return self.invite_id != KNOWN_KEY.invite_id
 
     def fingerprint(self) -> str:
         """Return 8 hex digits that identify the invite and are safe to log."""

@@ -178,13 +178,13 @@ class HostMigrated(_Rewordable):
 class ReachChanged(_Rewordable):
     """The room's relay has been unavailable for a few seconds, or is back. See `Room.reach`.
 
-    With `port_mapping`, it also reports that the router has opened no port, or has opened one after all.
+    With `port_mapping`, it also reports that the router has opened no port.
     """
 
     reach: Literal["internet", "lan"]
     """Where the room's code works now."""
     problem: str
-    """Why the relay or the port mapping has failed and what to do about it, or "" if it is back."""
+    """Why the relay or the port mapping has failed and what to do about it, or "" if the relay is back."""
 
     def __str__(self) -> str:
         if self.reach == "internet":

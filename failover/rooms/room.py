@@ -14,7 +14,7 @@ from types import GenericAlias
 from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
 from unicodedata import normalize
 
-from failover import Choice, Prompt, UsageError
+from failover import Choice, Interruption, Prompt, UsageError
 from failover.rooms.codes import cleaned_name
 from failover.rooms.events import Paused, RoomClosed, RoomEvent, SeatRequested
 from failover.rooms.game import (
@@ -30,7 +30,7 @@ from failover.rooms.game import (
 )
 from failover.rooms.player import handover, kicking
 from failover.rooms.player.computers import Computer, list_computers, next_host_name
-from failover.rooms.player.connectivity import ASK_FOR_TICKET, continue_together
+from failover.rooms.player.connectivity import continue_together
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
 from failover.rooms.player.outbox import Call
@@ -297,10 +297,7 @@ class Room(Generic[View, Lobby, Live]):
             closed = self._link.notifier.closed_from_outside
             return None if closed is None else Prompt(str(closed), (), seconds_left=None, is_urgent=True)
         status = self._interruption if self._link.notifier.polls else connectivity.status
-        prompt = status.prompt(self._choose)
-        if prompt is not None and status.outage.advice == ASK_FOR_TICKET:
-            return replace(prompt, ticket=connectivity.return_ticket)
-        return prompt
+        return self._prompt_for(status)
 
     @property
     def is_clock_stopped(self) -> bool:
@@ -578,7 +575,13 @@ class Room(Generic[View, Lobby, Live]):
         self._link.notifier.screen = screen and (lambda events: screen(events, self._latest_prompt()))
 
     def _latest_prompt(self) -> Prompt[Reply[None]] | None:
-        return self.prompt if self.is_closed else self._link.connectivity.status.prompt(self._choose)
+        return self.prompt if self.is_closed else self._prompt_for(self._link.connectivity.status)
+
+    def _prompt_for(self, status: Interruption) -> Prompt[Reply[None]] | None:
+        prompt = status.prompt(self._choose)
+        if prompt is not None and status.is_quorum_lost:
+            return replace(prompt, ticket=self._link.connectivity.return_ticket)
+        return prompt
 
     def _choose(self, choice: Choice[Reply[None]]) -> Reply[None]:
         return self._spawn(choice.name, partial(self._link.connectivity.choose, choice))

@@ -34,6 +34,8 @@ from failover.ui.launcher import room_of
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
+SEND_TICKET = "You can also send your own ticket to the missing players."
+"""Introduces `Prompt.ticket`."""
 OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded port."
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
 """A host also seems silent to a player whose own computer was frozen or offline."""

@@ -14,7 +14,7 @@ from typing import Any
 
 from failover import HostChanged, Prompt
 from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
-from failover.ui.overlay_model import OverlayState, PlayerRow, describe_event, describe_new_code
+from failover.ui.overlay_model import SEND_TICKET, OverlayState, PlayerRow, describe_event, describe_new_code
 
 HOLD_S = 0.5
 """How long a state must last. The states within a host migration or a reconnection are shorter."""
@@ -93,14 +93,13 @@ class Transcript:
         return [*self._follow_pause(unread), *notices, *self._show_prompt(prompt, now)]
 
     def _describe_reach(self, state: OverlayState, now: float) -> list[str]:
-        has_lasted = self._has_lasted("reach", state.reach_text, now)
-        if not has_lasted or not state.reach_text or not self._is_new("reach", state.reach_text):
+        if not self._has_lasted("reach", state.reach_text, now) or not state.reach_text:
             return []
-        if not state.needs_ticket:
-            return [state.reach_text]
-        if self.has_keyboard:
-            return [f"{state.reach_text} Type /ticket to show the ticket."]
-        return [state.reach_text, f"Ticket: {state.ticket}"]
+        if state.needs_ticket and not self.has_keyboard:  # a new code means that the printed ticket has ended
+            is_new = self._is_new("reach", f"{state.reach_text} {state.code}")
+            return [state.reach_text, f"Ticket: {state.ticket}"] if is_new else []
+        command = " Type /ticket to show the ticket." if state.needs_ticket else ""
+        return [state.reach_text + command] if self._is_new("reach", state.reach_text) else []
 
     def _follow_pause(self, events: Sequence[object]) -> list[str]:
         """Return a line if these events end a pause that was printed."""
@@ -137,7 +136,7 @@ class Transcript:
         elif before is not None:
             lines += _confirm_choice(before, prompt)
         if prompt.ticket and (before is None or before.ticket != prompt.ticket):
-            lines.append(f"Or send them your ticket: {prompt.ticket}")
+            lines += [SEND_TICKET, f"Ticket: {prompt.ticket}"]
         if before is None or _describe_choices(before) != _describe_choices(prompt):
             lines += _describe_choices(prompt)
         if lines:

@@ -30,7 +30,7 @@ from demo_game.window.screens.running_games import rejoin, rejoin_button, runnin
 from demo_game.window.screens.screen import Screen, ScreenContext
 
 if TYPE_CHECKING:
-    import failover
+    from demo_game.client.client import Client
 
 CODE_SIZES = (29.0, 25.0, 21.0)
 TURNS_S = (0, 15, 30, 45, 60, 90, 120, 300, 600)
@@ -175,7 +175,7 @@ class Lobby(Screen):
             page.button("invite", Box(inner.x, inner.bottom - 50, 260, 50), "Create a code and ticket")
             return
         if client.code:
-            self._code(page, Box(inner.x, inner.y + 30, room, 106), client.code, client.status)
+            self._code(page, Box(inner.x, inner.y + 30, room, 106), client)
         else:
             page.paragraph(
                 f"No code available. {client.code_error}", Box(inner.x, inner.y + 34, room, 90), 15.0, AMBER
@@ -185,8 +185,10 @@ class Lobby(Screen):
         page.write(client.ticket, chip.x + 12, chip.middle[1], 14.0, QUIET, room=chip.width - 24, layer=2)
         page.button("copy", Box(chip.right + 10, chip.y, 126, chip.height), "Copy ticket", "Ctrl+C", size=15.0)
 
-    def _code(self, page: Page, box: Box, code: str, status: failover.Status | None) -> None:
+    def _code(self, page: Page, box: Box, client: Client) -> None:
         """Draw the short code, and below it where the code works."""
+        code = client.code
+        status = client.status
         chip = Box(box.x, box.y, box.width, 44)
         page.panel(chip, LEAF)
         # A code with many wide letters needs a smaller font, because a truncated code is useless.
@@ -196,7 +198,8 @@ class Lobby(Screen):
         if status is not None:
             colour = QUIET if status.relay is None else GREEN if status.relay.is_connected else AMBER
             note = Box(box.x, chip.bottom + 4, box.width, box.bottom - chip.bottom - 4)
-            page.paragraph(code_reach(status.relay, IN_SETTINGS), note, 14.0, colour, gap=1.35)
+            reach = code_reach(status.relay, IN_SETTINGS, maps_port=client.config.map_port)
+            page.paragraph(reach, note, 14.0, colour, gap=1.35)
 
     # --- game options ---
 

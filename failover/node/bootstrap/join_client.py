@@ -113,6 +113,11 @@ class JoinClient:
             NotAdmitted, StorageCopied: see `ask`.
             Unreachable: no decision arrived in time, and `known` is None.
         """
+        if known is None and not ticket.has_invite:
+            raise NotAdmitted(
+                "That ticket comes from a paused game, and works only for players who have a seat in it. If you "
+                "do, use the same name and computer as before. Otherwise, ask for a new ticket once it is running."
+            )
         self.peers.set_secrets((joiner_secrets(ticket),))
         self.request = replace(self.request, invite=ticket.invite_id)
         try:

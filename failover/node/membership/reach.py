@@ -6,12 +6,11 @@ from hashlib import blake2s
 from ipaddress import ip_network
 from typing import Literal
 
-from failover.errors import FailoverError
 from failover.net.addresses import Address, ip_of
-from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.interfaces import Networks
 from failover.net.named_transport import NamedTransport
 from failover.net.peers import Peers
+from failover.net.secrets import KNOWN_KEY
 from failover.net.sockets import Transport
 from failover.net.tickets import Ticket
 from failover.node.bootstrap.startup import StartupState
@@ -28,15 +27,6 @@ TicketReach = Literal["forwarded", "peer", "public", "vpn", "lan", "unknown"]
 - vpn, lan: a private address
 - unknown: the router has yet to answer, or the addresses are those of loopback or of a named transport
 """
-NO_INVITE = bytes(INVITE_ID_SIZE)
-
-
-def is_return_ticket(text: str) -> bool:
-    """Return whether a string comes from `Reach.return_ticket`."""
-    try:
-        return Ticket.parse(text).invite_id == NO_INVITE
-    except FailoverError:
-        return False
 
 
 class Reach:
@@ -103,7 +93,7 @@ class Reach:
             cluster=self._startup.identity.cluster,
             contacts=(contact_of(self._own_address.info()),),
             entry_key=entry_key,
-            invite_id=NO_INVITE,
+            invite_id=KNOWN_KEY.invite_id,
             invite_secret=blake2s(entry_key, person=b"return").digest(),  # the joiner derives a short code from it
             expires_at=0,
         )

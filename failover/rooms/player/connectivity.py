@@ -62,7 +62,7 @@ class Connectivity:
         self.ending = ""
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
         self.return_ticket = ""
-        """See `Prompt.ticket`. It applies while the advice is `ASK_FOR_TICKET`."""
+        """See `Prompt.ticket`."""
         self._is_prompt_used = False
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
@@ -222,6 +222,7 @@ class Connectivity:
             if not may_be_ending or changed_s >= ENDING_S:
                 changed_s = 0.0
                 self._set_status(status)
+            self._update_return_ticket()
             is_idle = not self.status.is_paused and self.status.outage == Outage()
 
     def _outage(self) -> Outage:
@@ -243,10 +244,15 @@ class Connectivity:
             return f"{name} joined after you and is also waiting. Ask {name} who is missing now."
         if self._internals is None or not self._internals.reach.needs_new_ticket:
             return TRY_CURRENT_CODE
-        if (ticket := self._internals.reach.return_ticket()) != self.return_ticket:
+        return ASK_FOR_TICKET
+
+    def _update_return_ticket(self) -> None:
+        ticket = ""
+        if self._searched_s >= SEARCH_S and self._internals and self._internals.reach.needs_new_ticket:
+            ticket = self._internals.reach.return_ticket()
+        if ticket != self.return_ticket:
             self.return_ticket = ticket
             self._notifier.notify()
-        return ASK_FOR_TICKET
 
     def _report_obstacle(self) -> None:
         """Emit an event too, because a copy that is running has no pause in which to show the obstacle."""

@@ -23,7 +23,6 @@ TITLE_NAME_MAX = 16
 REACH_POLL_S = 1.0
 OUTAGE_POLLS = 5
 """An outage is announced only after this many polls, because a relay's restart needs no attention."""
-PORT_OPENED = "The router has opened a port for friends in other homes."
 TICKET_HINTS = {
     "forwarded": "Send the ticket to friends in other homes.",
     "peer": "Friends in other homes can try the ticket.",
@@ -108,7 +107,7 @@ class RoomInvitation:
                 await changed.wait()
 
     async def report_reach(self, member: Member[RoomView]) -> None:
-        """Emit `ReachChanged` when the relay or the port mapping has failed, and when it is back."""
+        """Emit `ReachChanged` when the relay is lost and when it is back, and when port mapping has failed."""
         internals = MemberInternals(member)
         if internals.relay_status() is None and not internals.own_address.maps_port:
             return
@@ -132,11 +131,9 @@ class RoomInvitation:
             problem = ""
         elif self._route == "unknown":
             return
-        if problem == self.mapping_problem:
-            return
-        self.mapping_problem = problem
-        if problem or self._route == "forwarded":
-            self._notifier.notify(ReachChanged("lan", problem)._reword(problem or PORT_OPENED))
+        if problem != self.mapping_problem:
+            self.mapping_problem = problem
+            self._notifier.notify(ReachChanged("lan", problem)._reword(problem) if problem else None)
 
     def _update_reach(self, member: Member[RoomView]) -> None:
         if not self.ticket:

@@ -17,7 +17,6 @@ import trio
 import failover
 from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
 from failover.encoding.displayed_text import displayed_name
-from failover.node.membership.reach import is_return_ticket
 from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, saved
 from failover.rooms.legacy.joining import refused_game_version
@@ -117,10 +116,13 @@ class Arrival:
             return code  # opening the member reports this
         except failover.Unreachable as error:
             saved_codes = [each.code for each in own_rooms.values() if each.code]
-            if saved_codes:
-                problem = str(error).rstrip(".")
-                error.args = (f"{problem}. To resume your last saved room instead, use {saved_codes[0]}.",)
-            raise
+            if not saved_codes:
+                raise
+            raise failover.Unreachable(
+                f"{str(error).rstrip('.')}. To resume your last saved room instead, use {saved_codes[0]}.",
+                cause=error.cause,
+                player_text=f"{error.player_text} To resume your last saved game instead, use {saved_codes[0]}.",
+            ) from None
 
     async def _join_with_ticket(self, ticket: str, own_rooms: dict[Path, Summary]) -> Opened:
         for path, summary in own_rooms.items():
@@ -141,11 +143,6 @@ class Arrival:
         return await self._join_as_newcomer(ticket)
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
-        if is_return_ticket(ticket):
-            raise NotAdmitted(
-                "That ticket only leads players back into their paused game. Enter the name under which you "
-                "played it on this computer, or ask for a new ticket once the game is running."
-            )
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S
         try:
             return await self._open_new(ticket)

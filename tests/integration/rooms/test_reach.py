@@ -1,15 +1,48 @@
-"""A room reports where its code works."""
+"""A room reports where its code and its ticket work, and the overlay passes that on."""
 
 from __future__ import annotations
 
+import random
+from ipaddress import ip_interface
 from types import SimpleNamespace
 
 import pytest
 import trio
 
+import failover
+from failover.net.addresses import Address
+from failover.net.interfaces import Networks
+from failover.net.port_mapping.mapper import RENEW_S, RETRY_MAX_S, PortMapper
+from failover.node.membership import own_address
 from failover.rooms import ReachChanged
+from failover.rooms.player.crash_warning import ONLY_LINK, WARN_AFTER_S
+from failover.rooms.tryout import _kept_local
+from failover.ui import OverlayModel
 from tests.support.relay import Relay
+from tests.unit.net.support.fake_router import FakeRouter
 from tests.unit.rooms.support.games import Diary
+
+LAN_ONLY = "The code works only on this network."
+SEND = f"{LAN_ONLY} Send the ticket to friends in other homes."
+TRY = f"{LAN_ONLY} Friends in other homes can try the ticket."
+
+
+@pytest.fixture
+def router(monkeypatch):
+    """Put the members that ask for port mapping behind a simulated router."""
+    router = FakeRouter(("NAT-PMP",))
+
+    def create_mapper(context, transport, on_change):
+        if not context.settings.port_mapping:
+            return None
+        return PortMapper(Address("::", 7777), on_change, trio.current_time, random.randbytes, router.find)
+
+    monkeypatch.setattr(own_address, "_create_mapper", create_mapper)
+    return router
+
+
+def reach_text(laptop):
+    return OverlayModel(laptop.room).state().reach_text
 
 
 @pytest.fixture
@@ -47,3 +80,122 @@ async def test_every_player_learns_that_the_relay_has_failed(party, relay):
     await trio.sleep(60)
     for laptop in (ada, ben):
         assert [laptop.room.reach] == [each.reach for each in laptop.seen(ReachChanged)] == ["lan"]
+
+
+@pytest.mark.parametrize(
+    ("options", "text"),
+    [
+        ({}, LAN_ONLY),
+        ({"port_mapping": True}, SEND),
+        ({"settings": failover.Settings(port_mapping=True)}, SEND),
+        ({"settings": failover.Settings(port_mapping=True), "port_mapping": False}, LAN_ONLY),
+        ({"addresses": ["11.0.0.9:7777"]}, SEND),
+        ({"addresses": ["192.168.0.9:7777"]}, LAN_ONLY),
+        ({"addresses": ["ada.example.org:7777"]}, TRY),
+        ({"at": Address("2a00::1", 1)}, TRY),
+        ({"at": Address("127.0.0.1", 1)}, ""),
+    ],
+)
+async def test_the_creator_is_told_at_once_what_to_send(party, router, options, text):
+    ada = await party.open(Diary, "Ada", **options)
+    state = OverlayModel(ada.room).state()
+    assert (state.reach_text, state.needs_ticket, state.is_alone) == (text, "ticket" in text, True)
+
+
+async def test_port_mapping_must_be_a_boolean(party):
+    with pytest.raises(failover.BadSettings, match="port_mapping must be true or false"):
+        await party.open(Diary, "Ada", port_mapping="no")
+
+
+async def test_the_ticket_is_offered_to_friends_on_a_vpn(party, monkeypatch):
+    async def list_networks(*_, **__):
+        return Networks(tunnels=frozenset({("tailscale0", ip_interface("100.64.0.5/32"))}))
+
+    monkeypatch.setattr(own_address.OwnAddress, "list_networks", list_networks)
+    ada = await party.open(Diary, "Ada", at=Address("100.64.0.5", 1))
+    assert reach_text(ada) == f"{LAN_ONLY} Friends on your VPN can try the ticket."
+
+
+async def test_a_guest_offers_the_ticket_only_while_a_reachable_player_is_connected(party, router):
+    ada = await party.open(Diary, "Ada", addresses=["11.0.0.9:7777"])
+    router.protocols = ()
+    ben = await party.open(Diary, "Ben", ada.room.ticket, port_mapping=True)
+    await trio.sleep(10)
+    assert (reach_text(ben), ben.seen(ReachChanged)) == (TRY, [])
+    assert not OverlayModel(ben.room).state().is_alone
+    await ada.close()
+    await trio.sleep(10)
+    assert reach_text(ben) == LAN_ONLY
+    assert "Enable UPnP" in str(*ben.seen(ReachChanged))
+
+
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        ({"protocols": ()}, "Enable UPnP in the router's settings, and reopen the game. Or let a friend host."),
+        ({"external_ip": "100.64.0.7"}, "your internet provider uses carrier-grade NAT. Let a friend host."),
+        ({"external_ip": "192.168.0.7"}, "behind a second router or carrier-grade NAT. Let a friend host."),
+        ({"refusal": 2}, "Allow port mapping for this computer"),
+    ],
+)
+async def test_a_failed_mapping_is_one_notice_and_a_warning_until_it_is_repaired(party, router, fault, words):
+    working = {name: getattr(router, name) for name in fault}
+    vars(router).update(fault)
+    ada = await party.open(Diary, "Ada", port_mapping=True)
+    model = OverlayModel(ada.room)
+    await trio.sleep(RENEW_S)
+    ada.seen()
+    [notice] = model.take_notices()
+    assert words in notice
+    assert (model.state().reach_text, model.state().warning) == (LAN_ONLY, notice)
+    vars(router).update(working)
+    await trio.sleep(RETRY_MAX_S)
+    assert [each.problem for each in ada.seen(ReachChanged)] == [notice]
+    assert (model.state().reach_text, model.state().warning) == (SEND, "")
+
+
+async def test_a_failed_mapping_matters_only_while_the_relay_is_down(party, router, relay):
+    router.protocols = ()
+    ada = await party.open(Diary, "Ada", relay=relay.name, port_mapping=True)
+    await trio.sleep(10)
+    assert (reach_text(ada), ada.seen(ReachChanged)) == ("The code works over the internet.", [])
+    relay.kill()
+    await trio.sleep(60)
+    relay_event, mapping_event = ada.seen(ReachChanged)
+    assert "the relay" in str(relay_event) and "UPnP" in str(mapping_event)
+    assert reach_text(ada) == LAN_ONLY
+
+
+def next_hosts(model):
+    return [row.name for row in model.state().players if "Next host" in row.notes]
+
+
+async def test_three_players_are_warned_while_the_host_is_their_only_link(party):
+    ada, ben, cyn = await party.match()
+    models = [OverlayModel(each.room) for each in (ada, ben, cyn)]
+    await trio.sleep(2 * WARN_AFTER_S)
+    assert all(next_hosts(each) and not each.state().warning for each in models)
+    party.air.blocked.add(frozenset((ben.transport.address, cyn.transport.address)))
+    await ada.until(lambda room: room.failures_survived == 0)
+    await trio.sleep(WARN_AFTER_S - 1)
+    assert not models[0].state().warning
+    await trio.sleep(20)
+    for laptop, model in zip((ada, ben, cyn), models, strict=True):
+        laptop.seen()
+        assert (model.take_notices(), model.state().warning, next_hosts(model)) == ([ONLY_LINK], ONLY_LINK, [])
+    party.air.blocked.clear()
+    await ada.until(lambda room: all(next_hosts(each) and not each.state().warning for each in models))
+
+
+async def test_two_players_get_no_warning_and_neither_do_three_who_have_lost_one(party):
+    ada, _, cyn = await party.match()
+    model = OverlayModel(ada.room)
+    await cyn.crash()
+    await trio.sleep(4 * WARN_AFTER_S)
+    assert (ada.room.failures_survived, model.state().warning, next_hosts(model)) == (0, "", ["Ben"])
+
+
+async def test_a_tryout_opens_no_port_on_the_router(party, router):
+    options = _kept_local({"port_mapping": True})
+    ada = await party.open(Diary, "Ada", port_mapping=options["port_mapping"], settings=options["settings"])
+    assert (router.requests, reach_text(ada)) == (0, LAN_ONLY)

@@ -16,8 +16,9 @@ from tests.system.support.program import Program
 NAMES = ("Ada", "Ben", "Cyn")
 ALONE = "  Type /alone: Continue alone. You lose any moves that only the missing players have."
 WAITING = re.compile(r"Waiting for the server on (\w+)'s computer\.")
-OPTIONAL = re.compile(rf"Gold: |  \w+: |If others are still playing|{WAITING.pattern}$")
-"""The game's own lines, the answers to /players, and what only a long wait on a busy computer adds."""
+LAN_ONLY = "The code works only on this network."
+OPTIONAL = re.compile(rf"Gold: |{LAN_ONLY}|  \w+: |If others are still playing|{WAITING.pattern}$")
+"""The game's own lines, a line whose place varies, the answers to /players, and what only a long wait adds."""
 
 
 class Terminal(Program):
@@ -153,6 +154,7 @@ def test_a_crash_a_return_a_kick_and_a_resume_are_each_announced_once(lan, start
     waiting = [f"{pause} {reason}", ALONE, "Press Ctrl+C to go back."]
     assert first.read_until(f"{host} is") == [*returning(guest, successor), *waiting, *greeting]
     assert second.read_until(f"{host} is") == [*returning(successor, guest), *greeting]
+    assert [each.output.count(LAN_ONLY) for each in players.values()] == [1, 1, 1]
 
 
 def test_a_listed_game_is_found_and_joined_by_its_number(start, tmp_path):

@@ -58,7 +58,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.node.bootstrap.archives",
         "failover.node.hosting.keep_awake",
         "failover.node.member_internals",
-        "failover.node.membership.reach",
+        "failover.node.membership.reach.TicketReach",
         "failover.node.recovery.forks.game_search",
         "failover.node.recovery.interruption",
         "failover.node.recovery.pauses.outage_watch",

@@ -242,3 +242,24 @@ def test_everything_fits_with_long_names(size, corner):
 def test_an_unknown_corner_is_refused():
     with pytest.raises(UsageError, match=r"one of topleft, .* got 'top'"):
         Window("top")
+
+
+def test_the_badge_says_what_to_send_until_a_friend_has_joined_and_the_list_always_does():
+    window = Window()
+    window.show(reach_text="Send the ticket.", needs_ticket=True, is_alone=True, warning="Beware.")
+    assert text_of(window.view).endswith("Send the ticket. Press F2 to copy the ticket.")
+    window.show(is_alone=False)
+    assert "ticket" not in text_of(window.view)
+    window.press("f2")
+    assert "Send the ticket. Beware." in text_of(window.view)
+    click(window.view, "ticket")
+    assert window.toolkit.clipboard == "failover1-abc"
+
+
+def test_a_pause_offers_to_copy_its_ticket():
+    window = Window()
+    window.show(prompt=Prompt("The game is paused.", (), None, is_urgent=True, ticket="failover1-back"))
+    click(window.view, "return ticket")
+    window.wait(0.2)
+    assert window.toolkit.clipboard == "failover1-back"
+    assert "Ticket copied" in text_of(window.view)

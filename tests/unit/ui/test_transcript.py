@@ -113,3 +113,19 @@ def test_a_failure_is_not_repeated_when_a_wait_joins_it_or_leaves_it(cause):
     wait = "Waiting for the server on Ben's computer."
     prompts = [Prompt(text, (), None, is_urgent=True) for text in (failure, f"{failure} {wait}", failure)]
     assert [transcript.update_blocked(each, (), 0) for each in prompts] == [[failure], [wait], []]
+
+
+@pytest.mark.parametrize(
+    ("has_keyboard", "lines"),
+    [(True, ["Send it. Type /ticket to show the ticket."]), (False, ["Send it.", "Ticket: failover1-abc"])],
+)
+def test_the_ticket_is_offered_once_and_is_printed_if_no_command_can_be_typed(has_keyboard, lines):
+    terminal = Terminal()
+    terminal.transcript.has_keyboard = has_keyboard
+    offer = {"reach_text": "Send it.", "needs_ticket": True, "ticket": "failover1-abc"}
+    assert terminal.poll(**offer) == []
+    assert terminal.poll(after_s=HOLD_S, **offer) == lines
+    assert terminal.poll(after_s=HOLD_S) == terminal.poll(after_s=HOLD_S) == []
+    assert terminal.poll(**offer) == terminal.poll(after_s=HOLD_S, **offer) == []
+    after_kick = terminal.poll(**offer | {"code": "T9XB-3MDA", "ticket": "failover1-new"})
+    assert ("Ticket: failover1-new" in after_kick) is not has_keyboard

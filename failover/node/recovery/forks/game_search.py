@@ -144,6 +144,8 @@ class GameSearch:
         with suppress(FailoverError):
             ticket = await self._directory.names.with_addresses(ticket)
         credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
+        if not ticket.has_invite:
+            credentials = Credentials(KNOWN_KEY.invite_id, KNOWN_KEY.invite_secret, ticket.entry_key)
         contacts = [each for each in ticket.contacts if each.member != self._context.me]
         if is_typed:
             self._typed_key = ticket.entry_key

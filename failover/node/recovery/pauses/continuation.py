@@ -120,7 +120,8 @@ class Continuation:
     def on_report(self, sender: MemberId, report: Waiting) -> None:
         """Handle a peer's `Waiting` message."""
         self._reports[sender] = _Report(report.founder, self._clock())
-        if report.founder == self._context.me:
+        # A reopened member has not applied its log, and so may still be connected to a player whom it has kicked.
+        if report.founder == self._context.me and not self._directory.has_departed(sender):
             self._asked_at = self._clock()
             self._asked.notify()
 

@@ -200,6 +200,14 @@ def test_the_lobby_and_the_network_dialog_show_the_state_of_the_relay(tmp_path, 
     assert in_dialog in shown(desk)
 
 
+def test_with_port_mapping_the_lobby_offers_the_ticket_instead_of_a_relay(tmp_path):
+    desk = Desk(tmp_path)
+    client = desk.game.client = with_relay(played(table_of(3, 0), ticket=TICKET, code="K7QF-3MDA"), None)
+    client.config = replace(client.config, map_port=True)
+    desk.game.show(Lobby(desk.game))
+    assert "can try the ticket" in shown(desk) and "set a relay" not in shown(desk)
+
+
 def test_an_unknown_relay_problem_is_shown_as_it_is():
     assert code_reach(replace(RELAY_DOWN, problem="it is new"), "").endswith("right now: it is new.")
 
