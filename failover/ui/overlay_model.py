@@ -34,7 +34,7 @@ from failover.ui.launcher import room_of
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
-SEND_TICKET = "You can also send your own ticket to the missing players."
+SEND_TICKET = "You can also send your own ticket to the missing players, and leave the game open."
 """Introduces `Prompt.ticket`."""
 OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded port."
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
@@ -249,6 +249,8 @@ class OverlayModel:
         warning = self._link.crash_warning.text
         if warning not in ("", self._crash_warning):
             self.notify(warning)
+        elif self._crash_warning and not warning and self._game.failures_survived:
+            self.notify("The game now continues if any one player drops out.")
         self._crash_warning = warning
         self._get_ready()  # a resumed room enters its lobby later
 

@@ -161,7 +161,15 @@ class OverlayView(Screen):
             self._pressed = dict.fromkeys(self._pressed, "")
         if self._is_open and (has_new_question or has_match_started):
             self._toggle()
-        self._notices.update(self._model.take_notices(), self._frame_at, capacity=1 if self.dialog else 3)
+        notices = self._model.take_notices()
+        if self._shows_players:  # the list has the warning, and a notice would cover it
+            notices = [each for each in notices if each != state.warning]
+        self._notices.update(notices, self._frame_at, capacity=1 if self.dialog else 3)
+
+    @property
+    def _shows_players(self) -> bool:
+        state = self._state
+        return self._is_open or bool(self.caption) or (bool(state.lobby_text) and not state.is_match_over)
 
     def _copy(self, text: str, what: str) -> None:
         super()._copy(text, what)
@@ -214,7 +222,7 @@ class OverlayView(Screen):
             return self._centered(partial(self._prompt, state.prompt), size)
         if kicking is not None and kicking.kick is not None:
             return self._centered(partial(self._confirmation, kicking.name, kicking.kick), size)
-        if self._is_open or self.caption or (state.lobby_text and not state.is_match_over):
+        if self._shows_players:
             return self._centered(self._players, size)
         if not state.lobby_text:
             return None
@@ -254,7 +262,7 @@ class OverlayView(Screen):
     def _invitation_hint(self) -> str:
         """Return where the code works, until a friend has joined, unless the list of players shows that."""
         state = self._state
-        if not state.is_alone or state.prompt is not None or state.lobby_text or self.caption:
+        if not state.is_alone or state.prompt is not None or self._shows_players:
             return ""
         if state.reach_text and state.needs_ticket:
             return f"{state.reach_text} Press {self._key.upper()} to copy the ticket."
@@ -325,7 +333,8 @@ class OverlayView(Screen):
         card.add_text(state.code, card.right, card.y + 10, style.theme.text, 20, is_bold=True, align="right")
         card.append_heading("Lobby" if state.lobby_text else "Players", style.theme.hint)
         if state.reach_text:
-            card.append_paragraph(state.reach_text, style.theme.hint, SMALL_SIZE)
+            color = style.theme.text if state.needs_ticket else style.theme.hint
+            card.append_paragraph(state.reach_text, color, SMALL_SIZE)
         if state.warning:
             card.append_paragraph(state.warning, style.theme.warning, SMALL_SIZE)
         if state.prompt is not None:

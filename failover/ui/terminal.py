@@ -16,6 +16,7 @@ from typing import Any, overload
 from failover import Prompt
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Reply, Room, SavedRoom, is_tryout
+from failover.rooms.codes import is_ticket
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View, room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.shared_input import SharedInput
@@ -138,6 +139,10 @@ def _wait_for_server(model: StartModel) -> OpenGame | None:
             choice = transcript.prompt and transcript.prompt.find(line.lower().removeprefix("/"))
             if choice:
                 choice.choose()
+            elif is_ticket(line):
+                model.code = line
+                model.join()
+                _write(f"{model.progress}...")
             else:
                 _write(f"{line} is not available now.")
         time.sleep(POLL_S)

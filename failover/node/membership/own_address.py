@@ -32,6 +32,7 @@ from failover.util.trio_tools import ki_protected
 
 if TYPE_CHECKING:
     from failover.net.port_mapping.mapper import PortMapper
+    from failover.net.port_mapping.protocol import MappingFailed
 
 log = player_logger()
 
@@ -111,9 +112,9 @@ class OwnAddress:
         return self._mapper is not None and not self._mapper.first_attempt_done.is_set()
 
     @property
-    def mapping_problem(self) -> str:
-        """Why the port is not mapped and what to do about it, in a player's words, or ""."""
-        return self._mapper.failure.player_text if self._mapper and self._mapper.failure else ""
+    def mapping_failure(self) -> MappingFailed | None:
+        """See `PortMapper.failure`."""
+        return self._mapper.failure if self._mapper is not None else None
 
     async def wait_for_port_mapping(self) -> None:
         """Wait briefly for the first attempt to map the port, so that the first ticket has the mapped address."""

@@ -6,6 +6,7 @@ from hashlib import blake2s
 from ipaddress import ip_network
 from typing import Literal
 
+from failover.ids import MemberId
 from failover.net.addresses import Address, ip_of
 from failover.net.interfaces import Networks
 from failover.net.named_transport import NamedTransport
@@ -51,7 +52,7 @@ class Reach:
         contacts = Ticket.parse(text).contacts
         me = self._context.me
         own = [address for each in contacts if each.member == me for address in each.addresses]
-        present = [each for each in contacts if each.member != me and self._directory.is_present(each.member)]
+        present = [each for each in contacts if each.member != me and self._is_connected(each.member)]
         if not self._has_ip_addresses:
             return "unknown"
         if any(each in self._own_address.forwarded for each in own):
@@ -66,6 +67,9 @@ class Reach:
         tunnels = {address.ip for _, address in networks.tunnels} if networks else set()
         return "vpn" if any(ip_of(each) in tunnels for each in local) else "lan"
 
+    def _is_connected(self, member: MemberId) -> bool:
+        return self._directory.is_present(member) or self._context.loop.engine.is_connected(member)
+
     @property
     def needs_new_ticket(self) -> bool:
         """Whether a missing peer may be in another home, so that no search would find its new address."""
@@ -75,10 +79,11 @@ class Reach:
         if peers.has_relay_server:
             return False
         own_homes = set(map(_home_of, self._own_address.info().parsed_addresses()))
-        missing = [each for each in self._directory.members if not peers.is_connected(each)]
+        known = (*self._directory.members, *self._directory.former)
+        missing = [each for each in known if not peers.is_connected(each)]
         addresses = [address for each in missing for address in peers.candidate_addresses(each)]
         is_elsewhere = any(_is_public(each) and _home_of(each) not in own_homes for each in addresses)
-        return is_elsewhere or bool(self._own_address.forwarded)
+        return is_elsewhere or bool(missing and self._own_address.forwarded)
 
     def return_ticket(self) -> str:
         """Return a ticket that gives this member's address to its peers, or "" if no other home could reach it.

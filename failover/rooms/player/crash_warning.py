@@ -13,10 +13,7 @@ from failover.util.signals import Poller
 POLL_S = 0.5
 WARN_AFTER_S = 5.0
 """The state is normal for a moment after a player has joined or left, until the cluster has chosen new voters."""
-ONLY_LINK = (
-    "One player is the only link between the others. If that player drops out, the game pauses. To prevent that, "
-    "another home needs port mapping (UPnP), or the game needs a relay."
-)
+ONLY_LINK = "One player is the only link between the others. If that player drops out, the game pauses."
 TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
 
 
@@ -35,10 +32,19 @@ class CrashWarning:
             players = sum(each.is_connected and not each.is_witness for each in member.members)
             is_exposed = players >= 3 and member.failures_survived == 0
             exposed_s = exposed_s + POLL_S if is_exposed else 0.0
-            text = ""
-            if exposed_s > WARN_AFTER_S:
-                text = TOO_MANY_OFFLINE if MemberInternals(member).are_links_independent else ONLY_LINK
+            text = _describe(MemberInternals(member)) if exposed_s > WARN_AFTER_S else ""
             if text != self.text:
                 self.text = text
                 self._notifier.notify()
             await poller.wait(is_idle=bool(text) or not is_exposed)
+
+
+def _describe(internals: MemberInternals) -> str:
+    if internals.are_links_independent:
+        return TOO_MANY_OFFLINE
+    failure = internals.own_address.mapping_failure
+    if failure is not None and failure.remedy:
+        return f"{ONLY_LINK} To prevent that, {failure.remedy}, and reopen the game."
+    if internals.own_address.maps_port:
+        return f"{ONLY_LINK} To prevent that, another player must enable UPnP, or the game needs a relay."
+    return f"{ONLY_LINK} To prevent that, the game needs a relay, or port mapping in another home."

@@ -23,6 +23,10 @@ TITLE_NAME_MAX = 16
 REACH_POLL_S = 1.0
 OUTAGE_POLLS = 5
 """An outage is announced only after this many polls, because a relay's restart needs no attention."""
+CUT_OFF = (
+    "If players in other homes cannot return, ask one of them for a new ticket, reopen the game on this computer, "
+    "and enter the ticket in place of a code."
+)
 TICKET_HINTS = {
     "forwarded": "Send the ticket to friends in other homes.",
     "peer": "Friends in other homes can try the ticket.",
@@ -46,7 +50,7 @@ class RoomInvitation:
         """Why the router has opened no port and what to do about it, if friends in other homes need one."""
         self.is_alone = True
         """Whether no other player is connected."""
-        self._route: TicketReach | Literal["relay"] = "unknown"
+        self._route: TicketReach | Literal["relay", "cut off"] = "unknown"
         self._networks: Networks | None = None
         self._is_relay_lost = False
 
@@ -58,7 +62,8 @@ class RoomInvitation:
             return ""
         if route == "relay":
             return "The code works over the internet."
-        return f"The code works only on this network. {TICKET_HINTS.get(route, '')}".rstrip()
+        hint = CUT_OFF if route == "cut off" else TICKET_HINTS.get(route, "")
+        return f"The code works only on this network. {hint}".rstrip()
 
     @property
     def may_reach_internet(self) -> bool:
@@ -123,11 +128,15 @@ class RoomInvitation:
             if self.reach == "internet" and self._is_relay_lost:
                 self._is_relay_lost = False
                 self._notifier.notify(ReachChanged("internet", ""))
-            self._report_mapping(internals.own_address.mapping_problem)
+            failure = internals.own_address.mapping_failure
+            self._report_mapping(failure.player_text if failure else "")
 
     def _report_mapping(self, problem: str) -> None:
-        """A failure needs no attention while the relay or another player's address lets friends in."""
-        if self._route in ("relay", "forwarded", "peer"):
+        """A failure needs no attention while the relay or another player's address lets friends in.
+
+        A player who is cut off must rejoin the others, and would lose the game by letting a friend host a new one.
+        """
+        if self._route in ("relay", "forwarded", "peer", "cut off"):
             problem = ""
         elif self._route == "unknown":
             return
@@ -146,6 +155,8 @@ class RoomInvitation:
             self._route = "relay"
         elif relay is None or self._is_relay_lost:
             self._route = internals.reach.of_ticket(self.ticket, self._networks)
+            if self._route == "lan" and internals.reach.needs_new_ticket:
+                self._route = "cut off"
         if self._route != before:
             self._notifier.notify()
 

@@ -11,6 +11,8 @@ from failover.net.peers import Peers
 from failover.net.tickets import Ticket
 from failover.rooms import saved_rooms
 from failover.rooms.player.connectivity import ASK_FOR_TICKET, SEARCH_S
+from failover.rooms.player.invitation import CUT_OFF
+from failover.ui import OverlayModel
 from tests.integration.rooms.test_continuing import Table, check_play_together, offer, quit_in_turn
 from tests.support.memory_lan import MemoryLan
 from tests.support.tiers import long
@@ -190,3 +192,15 @@ async def test_a_game_that_does_not_poll_gets_the_paused_ticket_too(party, move_
     ada.room._divert_printing(lambda events, prompt: prompts.append(prompt))
     await trio.sleep(2 * SEARCH_S)
     assert prompts[-1].ticket
+
+
+async def test_the_last_player_to_quit_is_told_to_ask_for_a_ticket_if_her_own_is_of_no_use(party, move_house):
+    await quit_in_turn(*await start_in_homes(party, ("Ada", "Ben", "Cyn")))
+    cyn = await move_house("Cyn")
+    await cyn.until(lambda room: room.ticket and not room.is_paused)
+    assert OverlayModel(cyn.room).state().reach_text.endswith(CUT_OFF)
+    ada = await move_house("Ada", **home(9))
+    ticket = await paused_ticket(ada)
+    await cyn.close()
+    laptops = [ada, await move_house("Cyn", ticket), await move_house("Ben", ticket)]
+    await check_play_together(laptops, ["Ada", "Ben", "Cyn"])

@@ -16,6 +16,7 @@ from failover.net.port_mapping.mapper import RENEW_S, RETRY_MAX_S, PortMapper
 from failover.node.membership import own_address
 from failover.rooms import ReachChanged
 from failover.rooms.player.crash_warning import ONLY_LINK, WARN_AFTER_S
+from failover.rooms.player.invitation import CUT_OFF
 from failover.rooms.tryout import _kept_local
 from failover.ui import OverlayModel
 from tests.support.relay import Relay
@@ -123,10 +124,10 @@ async def test_a_guest_offers_the_ticket_only_while_a_reachable_player_is_connec
     await trio.sleep(10)
     assert (reach_text(ben), ben.seen(ReachChanged)) == (TRY, [])
     assert not OverlayModel(ben.room).state().is_alone
+    await ada.room.start()  # a player who quits a lobby gives up the seat
     await ada.close()
     await trio.sleep(10)
-    assert reach_text(ben) == LAN_ONLY
-    assert "Enable UPnP" in str(*ben.seen(ReachChanged))
+    assert (reach_text(ben), ben.seen(ReachChanged)) == (f"{LAN_ONLY} {CUT_OFF}", [])
 
 
 @pytest.mark.parametrize(
@@ -182,9 +183,21 @@ async def test_three_players_are_warned_while_the_host_is_their_only_link(party)
     await trio.sleep(20)
     for laptop, model in zip((ada, ben, cyn), models, strict=True):
         laptop.seen()
-        assert (model.take_notices(), model.state().warning, next_hosts(model)) == ([ONLY_LINK], ONLY_LINK, [])
+        assert (model.take_notices(), next_hosts(model)) == ([model.state().warning], [])
+        assert model.state().warning.startswith(ONLY_LINK)
     party.air.blocked.clear()
     await ada.until(lambda room: all(next_hosts(each) and not each.state().warning for each in models))
+    ada.seen()
+    assert models[0].take_notices() == ["The game now continues if any one player drops out."]
+
+
+async def test_the_warning_gives_the_next_step_to_a_player_whose_router_could_help(party, router):
+    router.protocols = ()
+    ada = await party.open(Diary, "Ada", addresses=["11.0.0.9:7777"])
+    ben, cyn = [await party.open(Diary, name, ada.room.ticket, port_mapping=True) for name in ("Ben", "Cyn")]
+    party.air.blocked.add(frozenset((ben.transport.address, cyn.transport.address)))
+    await trio.sleep(40)
+    assert "To prevent that, enable UPnP in the router's settings" in OverlayModel(ben.room).state().warning
 
 
 async def test_two_players_get_no_warning_and_neither_do_three_who_have_lost_one(party):

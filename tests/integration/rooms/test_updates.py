@@ -357,8 +357,11 @@ async def test_an_old_host_does_not_keep_a_joiner_with_another_version(party, op
 
 async def test_an_unknown_code_mentions_the_saved_room(party):
     await play(party)
-    with pytest.raises(failover.Unreachable, match=f"last saved room instead, use {saved_rooms(Rules)[0].code}"):
+    code = saved_rooms(Rules)[0].code
+    with pytest.raises(failover.Unreachable, match=f"last saved room instead, use {code}") as caught:
         await party.open(Rules, "Ada", "K7QF-3MDA")
+    assert caught.value.cause == "code_not_found"
+    assert caught.value.player_text.endswith(f"last saved game instead, use {code}.")
 
 
 async def test_rules_that_are_not_deterministic_are_reported_under_protocol_1(party, open_old):

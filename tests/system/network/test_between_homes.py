@@ -231,11 +231,11 @@ def test_three_terminals_survive_the_creator_and_resume_at_new_addresses(
 
     evening.change_public_addresses()
     ada, ben = start("Ada", "1"), start("Ben", "1")
-    ticket = ada.expect(rf"your own ticket to the missing players\.\nTicket: ({TICKET})")[1]
+    ticket = ada.expect(rf"your own ticket to the missing players.*\nTicket: ({TICKET})")[1]
     ben.expect("Ask one of them for a new ticket, reopen the game on this computer, and enter the ticket")
     assert "your own ticket" not in ben.output
-    ben.kill()
-    check_resumed([ada, start("Ben", ticket), start("Cyn", ticket)], gold)
+    ben.type(ticket)
+    check_resumed([ada, ben, start("Cyn", ticket)], gold)
 
 
 def test_three_windows_survive_the_creator_and_resume_at_new_addresses(

@@ -69,6 +69,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
     "ui": (
         "failover.ui",
         "failover.rooms.codes.is_same_name",
+        "failover.rooms.codes.is_ticket",
         "failover.rooms.saved.rooms_folder",
         "failover.encoding.text_order",
         "failover.logs",

@@ -263,3 +263,12 @@ def test_a_pause_offers_to_copy_its_ticket():
     window.wait(0.2)
     assert window.toolkit.clipboard == "failover1-back"
     assert "Ticket copied" in text_of(window.view)
+
+
+def test_a_warning_is_a_notice_only_while_the_list_does_not_show_it():
+    for keys in ((), ("f2",)):
+        window = Window()
+        window.press(*keys)
+        window.notify("Beware.")
+        window.show(warning="Beware.")
+        assert text_of(window.view).count("Beware.") == 1
