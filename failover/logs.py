@@ -9,11 +9,21 @@ from __future__ import annotations
 import logging
 
 _MARK = "is_for_players"
+_NOTICE_MARK = "has_notice"
 
 
-def player_logger() -> logging.LoggerAdapter[logging.Logger]:
-    """Return an adapter for the `failover` logger that marks each record."""
-    return logging.LoggerAdapter(logging.getLogger("failover"), {_MARK: True})
+def player_logger(*, has_notice: bool = False) -> logging.LoggerAdapter[logging.Logger]:
+    """Return an adapter for the `failover` logger that marks each record.
+
+    Args:
+        has_notice: Whether an overlay reports the same problems in a player's words, where they matter.
+    """
+    return logging.LoggerAdapter(logging.getLogger("failover"), {_MARK: True, _NOTICE_MARK: has_notice})
+
+
+def lacks_notice(record: logging.LogRecord) -> bool:
+    """Return whether a record is worth printing beside an overlay."""
+    return not getattr(record, _NOTICE_MARK, False)
 
 
 def is_for_players(record: logging.LogRecord) -> bool:

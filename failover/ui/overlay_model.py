@@ -34,7 +34,7 @@ from failover.ui.launcher import room_of
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
-SEND_TICKET = "You can also send your own ticket to the missing players, and leave the game open."
+PAUSED_TICKET = "The missing players can return with your ticket while this game stays open."
 """Introduces `Prompt.ticket`."""
 OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded port."
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
@@ -131,8 +131,7 @@ class OverlayModel:
     ) -> None:
         self._game = game
         self._link = room_of(game)._link
-        self._crash_warning = ""
-        """The latest one that became a notice."""
+        self._crash_notice = ""
         self._lobby = lobby
         self._has_sent_ready = False
         self._has_bots = bots
@@ -246,12 +245,9 @@ class OverlayModel:
         if code and self._code not in ("", code) and not self._game.is_closed:
             self.notify(describe_new_code(code))
         self._code = code or self._code
-        warning = self._link.crash_warning.text
-        if warning not in ("", self._crash_warning):
-            self.notify(warning)
-        elif self._crash_warning and not warning and self._game.failures_survived:
-            self.notify("The game now continues if any one player drops out.")
-        self._crash_warning = warning
+        if (notice := self._link.crash_warning.notice) != self._crash_notice:
+            self._crash_notice = notice
+            self.notify(notice)
         self._get_ready()  # a resumed room enters its lobby later
 
     def _follow_host(self, name: str) -> None:

@@ -333,8 +333,7 @@ class OverlayView(Screen):
         card.add_text(state.code, card.right, card.y + 10, style.theme.text, 20, is_bold=True, align="right")
         card.append_heading("Lobby" if state.lobby_text else "Players", style.theme.hint)
         if state.reach_text:
-            color = style.theme.text if state.needs_ticket else style.theme.hint
-            card.append_paragraph(state.reach_text, color, SMALL_SIZE)
+            card.append_paragraph(state.reach_text, style.theme.text, SMALL_SIZE)
         if state.warning:
             card.append_paragraph(state.warning, style.theme.warning, SMALL_SIZE)
         if state.prompt is not None:

@@ -10,7 +10,7 @@ from typing import Any, Protocol
 
 from failover import Prompt
 from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Style
-from failover.ui.overlay_model import SEND_TICKET
+from failover.ui.overlay_model import PAUSED_TICKET
 from failover.ui.theme import Theme
 
 MARGIN = 10
@@ -97,7 +97,7 @@ class Screen:
     def _append_choices(self, card: CardBuilder, prompt: Prompt[Any]) -> None:
         if prompt.ticket:
             label = "Ticket copied" if prompt.ticket == self._copied else "Copy ticket"
-            card.append_paragraph(SEND_TICKET, card.style.theme.text)
+            card.append_paragraph(PAUSED_TICKET, card.style.theme.text)
             card.append_buttons([Button("return ticket", label, partial(self._copy, prompt.ticket, "ticket"))])
         for choice in prompt.choices:
             card.y += GAP / 2

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 import io
+import logging
 import queue
 import sys
 import threading
@@ -15,6 +16,7 @@ from typing import Any, overload
 
 from failover import Prompt
 from failover.hosting import Hosting
+from failover.logs import lacks_notice
 from failover.rooms import GameTypes, Reply, Room, SavedRoom, is_tryout
 from failover.rooms.codes import is_ticket
 from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View, room_of
@@ -176,6 +178,8 @@ class Overlay:
         self._has_reader = False
         self._has_input_ended = False
         self._changed: Reply[None] = Reply()
+        if logging.lastResort is not None:  # it prints the warnings of a program that has not set up logging
+            logging.lastResort.addFilter(lacks_notice)
         self._print_changes()
         game.add_listener(self._print_changes)
         room_of(game)._divert_printing(partial(_call_later, 0, self._print_unread))

@@ -14,7 +14,7 @@ from typing import Any
 
 from failover import HostChanged, Prompt
 from failover.rooms import HostMigrated, Paused, PhaseChanged, Resumed
-from failover.ui.overlay_model import SEND_TICKET, OverlayState, PlayerRow, describe_event, describe_new_code
+from failover.ui.overlay_model import PAUSED_TICKET, OverlayState, PlayerRow, describe_event, describe_new_code
 
 HOLD_S = 0.5
 """How long a state must last. The states within a host migration or a reconnection are shorter."""
@@ -136,7 +136,7 @@ class Transcript:
         elif before is not None:
             lines += _confirm_choice(before, prompt)
         if prompt.ticket and (before is None or before.ticket != prompt.ticket):
-            lines += [SEND_TICKET, f"Ticket: {prompt.ticket}"]
+            lines += [PAUSED_TICKET, f"Ticket: {prompt.ticket}"]
         if before is None or _describe_choices(before) != _describe_choices(prompt):
             lines += _describe_choices(prompt)
         if lines:

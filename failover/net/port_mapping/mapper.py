@@ -25,7 +25,7 @@ from failover.net.port_mapping.protocol import (
 )
 from failover.net.port_mapping.upnp import UpnpClient
 
-log = player_logger()
+log = player_logger(has_notice=True)
 
 LEASE_S = 600
 """The lease to request, which is how long a mapping outlives a crash."""

@@ -33,6 +33,11 @@ ASK_FOR_TICKET = (
     "If they are online, their internet addresses may have changed. Ask one of them for a new ticket, reopen the "
     "game on this computer, and enter the ticket in place of a code."
 )
+SEND_TICKET = (
+    "If they are online, the internet addresses may have changed. Send them your ticket. If you get one from them "
+    "first, reopen the game on this computer, and enter that in place of a code."
+)
+"""The advice for a player whose router forwards a port. The others' tickets may be of no use."""
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
 CANNOT_CONTINUE = "You cannot continue alone now."
@@ -222,7 +227,7 @@ class Connectivity:
             if not may_be_ending or changed_s >= ENDING_S:
                 changed_s = 0.0
                 self._set_status(status)
-            self._update_return_ticket()
+                self._update_return_ticket()
             is_idle = not self.status.is_paused and self.status.outage == Outage()
 
     def _outage(self) -> Outage:
@@ -244,7 +249,7 @@ class Connectivity:
             return f"{name} joined after you and is also waiting. Ask {name} who is missing now."
         if self._internals is None or not self._internals.reach.needs_new_ticket:
             return TRY_CURRENT_CODE
-        return ASK_FOR_TICKET
+        return SEND_TICKET if self._internals.own_address.forwarded else ASK_FOR_TICKET
 
     def _update_return_ticket(self) -> None:
         ticket = ""

@@ -23,6 +23,7 @@ TITLE_NAME_MAX = 16
 REACH_POLL_S = 1.0
 OUTAGE_POLLS = 5
 """An outage is announced only after this many polls, because a relay's restart needs no attention."""
+LAN_ONLY = "The code and the ticket work only on this network."
 CUT_OFF = (
     "If players in other homes cannot return, ask one of them for a new ticket, reopen the game on this computer, "
     "and enter the ticket in place of a code."
@@ -62,8 +63,9 @@ class RoomInvitation:
             return ""
         if route == "relay":
             return "The code works over the internet."
-        hint = CUT_OFF if route == "cut off" else TICKET_HINTS.get(route, "")
-        return f"The code works only on this network. {hint}".rstrip()
+        if route in TICKET_HINTS:
+            return f"The code works only on this network. {TICKET_HINTS[route]}"
+        return f"{LAN_ONLY} {CUT_OFF}" if route == "cut off" else LAN_ONLY
 
     @property
     def may_reach_internet(self) -> bool:

@@ -15,7 +15,7 @@ from tests.support.waiting import until
 from tests.unit.rooms.support.games import Diary
 
 ALONE = "  Type /alone: Continue alone. You lose any moves that only the missing players have."
-LAN_ONLY = "The code works only on this network."
+LAN_ONLY = "The code and the ticket work only on this network."
 FITNESS = {"Ada": 100, "Ben": 60, "Cyn": 140}
 """These decide the elections, but differ too little for a handover."""
 

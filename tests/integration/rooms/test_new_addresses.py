@@ -10,7 +10,7 @@ from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.tickets import Ticket
 from failover.rooms import saved_rooms
-from failover.rooms.player.connectivity import ASK_FOR_TICKET, SEARCH_S
+from failover.rooms.player.connectivity import ASK_FOR_TICKET, SEARCH_S, SEND_TICKET
 from failover.rooms.player.invitation import CUT_OFF
 from failover.ui import OverlayModel
 from tests.integration.rooms.test_continuing import Table, check_play_together, offer, quit_in_turn
@@ -119,7 +119,7 @@ async def lose_power_and_move(party, move_house):
     for each in laptops:
         await each.room.send(Table.write, each.room.player.name)
     await lose_power(party, *laptops)
-    paused = [await move_house("Ada", **home(9)), await move_house("Ben")]
+    paused = [await move_house("Ada", addresses=["11.0.9.1:1"], **home(9)), await move_house("Ben")]
     await trio.sleep(SEARCH_S + 5)
     for each in paused:
         each.seen()
@@ -129,7 +129,7 @@ async def lose_power_and_move(party, move_house):
 @pytest.mark.parametrize("continues_alone", [False, True])
 async def test_a_game_that_opens_paused_offers_a_ticket_that_leads_back(party, move_house, continues_alone):
     ada, ben = await lose_power_and_move(party, move_house)
-    assert ada.room.prompt.text.endswith(ASK_FOR_TICKET) and ben.room.prompt.text.endswith(ASK_FOR_TICKET)
+    assert ada.room.prompt.text.endswith(SEND_TICKET) and ben.room.prompt.text.endswith(ASK_FOR_TICKET)
     assert ada.room.ticket == ben.room.prompt.ticket == ""
     ticket = ada.room.prompt.ticket
     assert ticket not in repr(ada.room.prompt)

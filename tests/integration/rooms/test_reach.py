@@ -23,9 +23,10 @@ from tests.support.relay import Relay
 from tests.unit.net.support.fake_router import FakeRouter
 from tests.unit.rooms.support.games import Diary
 
-LAN_ONLY = "The code works only on this network."
-SEND = f"{LAN_ONLY} Send the ticket to friends in other homes."
-TRY = f"{LAN_ONLY} Friends in other homes can try the ticket."
+LAN_ONLY = "The code and the ticket work only on this network."
+CODE = "The code works only on this network."
+SEND = f"{CODE} Send the ticket to friends in other homes."
+TRY = f"{CODE} Friends in other homes can try the ticket."
 
 
 @pytest.fixture
@@ -100,7 +101,7 @@ async def test_every_player_learns_that_the_relay_has_failed(party, relay):
 async def test_the_creator_is_told_at_once_what_to_send(party, router, options, text):
     ada = await party.open(Diary, "Ada", **options)
     state = OverlayModel(ada.room).state()
-    assert (state.reach_text, state.needs_ticket, state.is_alone) == (text, "ticket" in text, True)
+    assert (state.reach_text, state.needs_ticket, state.is_alone) == (text, text in (SEND, TRY), True)
 
 
 async def test_port_mapping_must_be_a_boolean(party):
@@ -114,7 +115,7 @@ async def test_the_ticket_is_offered_to_friends_on_a_vpn(party, monkeypatch):
 
     monkeypatch.setattr(own_address.OwnAddress, "list_networks", list_networks)
     ada = await party.open(Diary, "Ada", at=Address("100.64.0.5", 1))
-    assert reach_text(ada) == f"{LAN_ONLY} Friends on your VPN can try the ticket."
+    assert reach_text(ada) == f"{CODE} Friends on your VPN can try the ticket."
 
 
 async def test_a_guest_offers_the_ticket_only_while_a_reachable_player_is_connected(party, router):
@@ -187,6 +188,7 @@ async def test_three_players_are_warned_while_the_host_is_their_only_link(party)
         assert model.state().warning.startswith(ONLY_LINK)
     party.air.blocked.clear()
     await ada.until(lambda room: all(next_hosts(each) and not each.state().warning for each in models))
+    await trio.sleep(2 * WARN_AFTER_S)
     ada.seen()
     assert models[0].take_notices() == ["The game now continues if any one player drops out."]
 

@@ -131,7 +131,7 @@ def test_who_can_host(open_homes, stack, run, tmp_path, row, port_mapping):
     has_joined = tuple(each.startswith("Code: ") for each in lines)
     assert HOSTS[has_joined] == TABLE[row][port_mapping], lines
     for host, line, is_reachable in zip(hosts, lines, has_joined, strict=True):
-        host.expect("The code works only on this network")
+        host.expect("only on this network")
         assert ("Send the ticket to friends in other homes" in host.output) is is_reachable
         if not is_reachable:
             assert "only on the host's own network" in line and "the game needs a relay" in line
@@ -220,8 +220,8 @@ def test_three_terminals_survive_the_creator_and_resume_at_new_addresses(
     ben.type(ticket)
     cyn = start("Cyn", ticket)
     check_digging([ada, ben, cyn])
-    assert "did not open a port" not in ben.output
     observer.wait_for_host()
+    assert "UPnP" not in ben.output.partition("Gold: ")[2], "a guest's router needs no attention"
     ada.kill()
     check_digging([ben, cyn])
     ada = start("Ada", "1")
@@ -231,9 +231,10 @@ def test_three_terminals_survive_the_creator_and_resume_at_new_addresses(
 
     evening.change_public_addresses()
     ada, ben = start("Ada", "1"), start("Ben", "1")
-    ticket = ada.expect(rf"your own ticket to the missing players.*\nTicket: ({TICKET})")[1]
+    ticket = ada.expect(f"Ticket: ({TICKET})")[1]
+    ada.expect("Send them your ticket")
     ben.expect("Ask one of them for a new ticket, reopen the game on this computer, and enter the ticket")
-    assert "your own ticket" not in ben.output
+    assert "Ticket: " not in ben.output
     ben.type(ticket)
     check_resumed([ada, ben, start("Cyn", ticket)], gold)
 
@@ -248,7 +249,9 @@ def test_three_windows_survive_the_creator_and_resume_at_new_addresses(
 
     def start(name):
         window = ScreensWindow(display, tmp_path / name, evening.play, within=evening.places[name].prefix)
-        return stack.enter_context(window)
+        stack.enter_context(window).shows("Your name")
+        window.activate()  # a window that appeared later would take the focus from one that is in use
+        return window
 
     def paste_ticket(window):
         window.click("Paste")

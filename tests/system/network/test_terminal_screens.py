@@ -16,7 +16,7 @@ from tests.system.support.program import Program
 NAMES = ("Ada", "Ben", "Cyn")
 ALONE = "  Type /alone: Continue alone. You lose any moves that only the missing players have."
 WAITING = re.compile(r"Waiting for the server on (\w+)'s computer\.")
-LAN_ONLY = "The code works only on this network."
+LAN_ONLY = "The code and the ticket work only on this network."
 OPTIONAL = re.compile(rf"Gold: |{LAN_ONLY}|  \w+: |If others are still playing|{WAITING.pattern}$")
 """The game's own lines, a line whose place varies, the answers to /players, and what only a long wait adds."""
 
