@@ -34,7 +34,7 @@ from failover.ui.launcher import room_of
 LobbyMode = bool | Literal["auto"]
 
 NOTICES_MAX = 64
-PAUSED_TICKET = "The missing players can return with your ticket while this game stays open."
+PAUSED_TICKET = "The missing players can try your ticket while this game stays open."
 """Introduces `Prompt.ticket`."""
 OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded port."
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
