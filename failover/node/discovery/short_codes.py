@@ -51,6 +51,7 @@ INVITE_GRACE_S = 60.0
 
 A joiner that exchanges the code for the ticket at the last moment then still has time to join.
 """
+_NEEDS_RELAY = "That code needs a relay, but none is set on this computer. Ask for a ticket instead."
 _NOT_ON_THIS_NETWORK = (
     "No game on this network has that code. Check it and try again, or if the host is in another home, ask for a "
     "ticket."
@@ -177,7 +178,7 @@ async def redeem_code(
             f"code; set the relay that the game uses (in the game's settings, or in {names.RELAY_VARIABLE}), or "
             "ask for a ticket",
             cause="no_relay",
-            player_text="That code needs a relay, but none is set on this computer. Ask for a ticket instead.",
+            player_text=_NEEDS_RELAY,
         ) from None
 
 

@@ -153,10 +153,10 @@ def test_hexhold_names_the_cause_of_a_failed_join(internet):
     code = ada.expect(rf"Short code: ({CODE})")[1]
     other = next(each for each in "123" if each not in (code[0], code[-1]))
     attempts = {
-        "you have no relay set. Set the host's relay with --relay": (code,),
-        "the relay rejected the access key": (code, "--relay", f"wrong@{internet.address}"),
-        "That code is wrong": (code[:-1] + other, "--relay", internet.relay),
-        "No game on your relay has that code": (other + code[1:], "--relay", internet.relay),
+        "Or set the host's relay with --relay": (code,),
+        "did not accept the access key": (code, "--relay", f"wrong@{internet.address}"),
+        "This code is wrong": (code[:-1] + other, "--relay", internet.relay),
+        "No game on the relay": (other + code[1:], "--relay", internet.relay),
     }
     bots = [internet.hexhold(1, f"Bot{n}", "bot", *how) for n, how in enumerate(attempts.values())]
     for words, bot in zip(attempts, bots, strict=True):

@@ -37,7 +37,7 @@ def test_same_command_rejoins_the_game_after_a_mistyped_code_and_a_crash(screen:
     chloe = screen.open("Chloé", "menu", "--anim", "off", "--data", data)
     chloe.sees_scene("menu")
     type_code(chloe, "AAAA-AAAA")
-    chloe.sees_words("No open game")
+    chloe.sees_words("No game on this network")
     assert "AAAA-AAAA" in chloe.words
     joined(chloe, lambda: type_code(chloe, ada.see(lambda f: f["table"]["code"] or None, "a code")))
     started([ada, bjorn, chloe])

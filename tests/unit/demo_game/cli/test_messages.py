@@ -30,6 +30,5 @@ def test_the_terminal_gets_errors_and_advice_but_no_warnings_about_the_cluster(c
     assert output.splitlines() == ["an error", "some advice"]
 
 
-@pytest.mark.parametrize("problem", ["has this short code", "accepted this code"])
-def test_a_code_that_finds_no_game_may_belong_to_one_that_has_started(problem):
-    assert "the game may have started" in opening_error(Unreachable(f"no game on this network {problem}"))
+def test_a_code_that_finds_no_game_may_belong_to_one_that_has_started():
+    assert "stops working when its game starts" in opening_error(Unreachable("no game", cause="code_not_found"))

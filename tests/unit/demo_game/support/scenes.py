@@ -47,6 +47,10 @@ from demo_game.window.screens.running_games import RunningGames
 from demo_game.window.screens.screen import Screen
 from demo_game.window.screens.statistics import StatisticsCard
 from failover import Outage
+from failover.net.addresses import Address
+from failover.net.lan.lan_sockets import LAN_DENIED
+from failover.node.bootstrap.join_diagnosis import _diagnose_addresses
+from failover.node.discovery import short_codes
 from failover.node.recovery.interruption import describe_disks
 from failover.node.recovery.pauses.countdown import Wait
 
@@ -302,10 +306,8 @@ def shots() -> Iterator[Shot]:
     yield "menu-running-two", _with_running(2)
     yield "menu-running-many", _with_running(7)
     yield "running-games", _with_running(20, card=True)
-    yield "menu-error", partial(_joined_in_vain, "K7QF-3MDA", "no game on this network has this short code")
-    yield "menu-error-no-relay", partial(_joined_in_vain, "T9XB-K7QF-3MDA", "no relay is set")
-    yield "menu-error-private", partial(_joined_in_vain, "K7QF-3MDA", "only private addresses")
-    yield "menu-error-macos", partial(_joined_in_vain, "K7QF-3MDA", "macOS blocks access")
+    for name, error in _JOIN_ERRORS.items():
+        yield name, partial(_joined_in_vain, "T9XB-K7QF-3MDA", error)
     yield "menu-trouble", at(lambda g: Menu(g, "This game is already open in another window."), None)
     yield "menu-long-name", _long_name
     yield "opening", at(OpeningScreen, played(table_of(4, 0)))
@@ -527,9 +529,18 @@ def _by_mistake(table: Table) -> Callable[[Game], None]:
     return show
 
 
-def _joined_in_vain(code: str, message: str, game: Game) -> None:
+_JOIN_ERRORS = {
+    "menu-error": failover.Unreachable(cause="code_not_found", player_text=short_codes._NOT_ON_THIS_NETWORK),
+    "menu-error-no-relay": failover.Unreachable(cause="no_relay", player_text=short_codes._NEEDS_RELAY),
+    "menu-error-private": _diagnose_addresses("", [Address("192.168.1.5", 1)], is_nearby=True),
+    "menu-error-nat": _diagnose_addresses("", [Address("11.22.1.1", 1)], is_nearby=False),
+    "menu-error-macos": failover.Unreachable(LAN_DENIED, cause="lan_blocked"),
+}
+
+
+def _joined_in_vain(code: str, error: failover.Unreachable, game: Game) -> None:
     game.client, game.typed = None, code
-    game.show(Menu(game, opening_error(failover.Unreachable(message))))
+    game.show(Menu(game, opening_error(error)))
     game.typed = code
 
 
