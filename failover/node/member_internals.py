@@ -111,6 +111,11 @@ class MemberInternals:
         return Reach(parts.context, parts.startup, parts.directory, parts.own_address, parts.transport.real)
 
     @property
+    def tolerance_changed(self) -> Signal:
+        """See `LinkMonitor.tolerance_changed`."""
+        return self._parts.links.tolerance_changed
+
+    @property
     def are_links_independent(self) -> bool:
         """See `LinkMonitor.are_links_independent`."""
         return self._parts.links.are_links_independent

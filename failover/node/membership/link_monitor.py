@@ -27,6 +27,7 @@ from failover.node.runtime.context import NodeContext
 from failover.raft.connectivity import FULLY_CONNECTED, Connectivity, Link, failures_survived
 from failover.raft.core import Core
 from failover.raft.status import Role
+from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
 CONNECTED_S = 2.0
@@ -68,6 +69,9 @@ class LinkMonitor:
         """The latest result of `count_failures_survived`. Any thread may read this."""
         self.survives_crash = False
         """The value of `Status.survives_crash` as of the same call."""
+        self.tolerance_changed = Signal()
+        """Notified by `poll` when `failures_survived` or the set of connected members has changed."""
+        self._tolerance: object = None
 
     def poll(self) -> None:
         """Check the connections on behalf of all tasks. The network layer runs in any thread, and wakes none."""
@@ -77,7 +81,10 @@ class LinkMonitor:
             self._connections = connections
             lifecycle.notify_status()
         self._exchange_reports()
-        self.count_failures_survived()
+        tolerance = self.count_failures_survived(), self._present
+        if tolerance != self._tolerance:
+            self._tolerance = tolerance
+            self.tolerance_changed.notify()
 
     @property
     def are_links_independent(self) -> bool:
@@ -117,13 +124,10 @@ class LinkMonitor:
         # Only the leader receives frequent datagrams from every member. The others rely on its presence reports.
         present = self._heard_from(view.members) if view.role is Role.LEADER else self._connected_to_cluster()
         present = (present & view.members) - (view.exited if view.role is Role.LEADER else frozenset())
-        before = self.failures_survived
         # The previous membership counts too. If the leader failed now, other members might still be using it.
         self.failures_survived = min(
             (failures_survived(each, present, self._connectivity) for each in view.memberships), default=-1
         )
-        if self.failures_survived != before:
-            self._context.lifecycle.notify_status()
         self.survives_crash = self.failures_survived > 0 or self._would_continue_alone(present)
         return self.failures_survived
 

@@ -31,7 +31,7 @@ class CrashWarning:
     async def keep_current(self, member: Member[RoomView]) -> NoReturn:
         """Update the attributes, and wake the program whenever they change."""
         internals = MemberInternals(member)
-        poller = Poller(internals.status_changed, POLL_S)
+        poller = Poller(internals.tolerance_changed, POLL_S)
         exposed_s = 0.0
         safe_s = 0.0
         while True:
@@ -45,7 +45,7 @@ class CrashWarning:
             self.notice = SAFE_AGAIN if safe_s > WARN_AFTER_S else self.text or self.notice
             if (self.text, self.notice) != before:
                 self._notifier.notify()
-            await poller.wait(is_idle=bool(self.text) or not (is_exposed or is_recovering))
+            await poller.wait(is_idle=not (is_exposed or is_recovering))
 
 
 def _describe(internals: MemberInternals) -> str:

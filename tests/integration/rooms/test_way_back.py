@@ -642,7 +642,8 @@ async def test_a_ticket_outlives_the_players_that_it_names(party):
     assert (await party.open(Evening, "Cyn", ticket)).room.seat == 1
 
 
-async def test_the_invite_for_known_keys_admits_no_stranger(party):
+async def test_the_invite_for_known_keys_admits_no_stranger(party, monkeypatch):
+    monkeypatch.setattr(Ticket, "has_invite", True)  # a stranger would skip the joiner's own check
     ada = await party.open(Evening, "Ada")
     ticket = Ticket.parse(ada.room.ticket)
     forged = replace(ticket, invite_id=KNOWN_KEY.invite_id, invite_secret=KNOWN_KEY.invite_secret)
