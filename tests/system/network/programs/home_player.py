@@ -3,7 +3,7 @@
 import json
 import sys
 
-from failover.net.addresses import RELAY_SERVER
+from failover.net.addresses import Address
 from failover.node.member_internals import MemberInternals
 from failover.rooms import Game
 from failover.ui.terminal import Overlay, start_screen
@@ -26,5 +26,6 @@ with start_screen(Visit, fitness=lambda: fitness, **options) as room:
             member = room._link.member
             internals = MemberInternals(member)
             paths = [internals.path_to(each.id) for each in member.members if each.id != member.id]
-            is_independent = all(path and getattr(path, "relay", RELAY_SERVER) == RELAY_SERVER for path in paths)
+            has_relay = room.reach == "internet"  # a path through the host then falls back to the relay
+            is_independent = all(isinstance(path, Address) or (path and has_relay) for path in paths)
             print("protected:", is_independent and room.failures_survived > 0)
