@@ -9,6 +9,7 @@ from itertools import permutations, product
 import pytest
 
 from failover.rooms import Game, GameContext, MoveRejected, MovesDiscarded, Split, move, tick
+from failover.rooms.host import checkpoints
 from tests.simulation.support.evenings.evening import Evening
 from tests.simulation.support.evenings.people import NAMES
 from tests.support import readme
@@ -80,6 +81,10 @@ def test_the_game_continues_down_to_one_laptop_and_reunites(game, is_moving, los
         for name in lost:
             if is_moving:
                 play(evening, game)
+            if is_moving and len(lost) == 3:
+                # Otherwise a new live value is in flight. Two laptops that return first can act on it, or cannot
+                # tell whether it was confirmed. Both count as play, so the players would rightly be asked.
+                evening.wait(checkpoints.INTERVAL_S)
             evening.set_wifi(by_name[name], is_on=False)
             evening.wait(BETWEEN_LOSSES_S)
             evening.expect(lambda: all(each.is_playing for each in friends if each.is_online), 3, "play stalled")
