@@ -14,6 +14,7 @@ from tests.system.support.inline_script import ATTACH, SERVE, line_of, write_scr
 from tests.system.support.ports import free_ports
 from tests.system.support.program import Program
 from tests.system.support.script_game import ScriptGame
+from tests.system.support.wine import not_on_wine
 
 WITHOUT_TERMINAL = """
 import io, os, socket, sys, time
@@ -104,6 +105,7 @@ def test_a_world_that_cannot_be_saved_gets_one_sentence_with_the_authors_line(st
     assert "Traceback" not in ada.output
 
 
+@not_on_wine("Wine does not report which process owns a TCP listener")
 def test_listeners_that_guests_cannot_use_or_strangers_can_are_named_once(start, require):
     require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
     (port,) = free_ports(1)

@@ -1,6 +1,5 @@
 """`UdpTransport` on real loopback sockets with ephemeral ports."""
 
-import ctypes
 import errno
 import ipaddress
 import os
@@ -17,6 +16,7 @@ from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.sockets import Transport, UdpTransport
 from tests.support.waiting import DEADLINE_S, until
+from tests.system.support.wine import not_on_wine
 from tests.unit.net.support.memory_network import CLUSTER, CODEC, SECRETS, append, notice
 
 
@@ -113,10 +113,7 @@ def test_a_port_in_use_raises_a_clear_error():
             UdpTransport("127.0.0.1", taken.getsockname()[1])
 
 
-NOT_ON_WINE = pytest.mark.skipif(
-    sys.platform == "win32" and hasattr(ctypes.CDLL("ntdll"), "wine_get_version"),
-    reason="Wine lets a socket bind to an address that the computer does not have",
-)
+NOT_ON_WINE = not_on_wine("Wine lets a socket bind to an address that the computer does not have")
 
 
 @pytest.mark.parametrize(
