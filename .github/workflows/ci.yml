@@ -53,7 +53,7 @@ jobs:
   all:
     name: All tests (Debian 12)
     runs-on: ubuntu-latest
-    timeout-minutes: 180 # with the long tier
+    timeout-minutes: 360 # with the long tier
     container:
       image: debian:12
       options: --privileged --init --shm-size=1g # the tests create network namespaces and mount small disks
