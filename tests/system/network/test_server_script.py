@@ -191,9 +191,10 @@ def test_the_connections_of_a_silent_player_close_in_the_end(lan, game):
     wait_for(lambda: ada.ask("status")["players"] == ["Ada", "Ben"])
 
 
+@pytest.mark.usefixtures("relaxed_timing")  # the last data is lost if the host changes
 def test_a_host_that_closes_an_ended_game_waits_for_a_player_who_lags(lan, game):
     ada, ben, cyn = gather(game, lan.namespaces)
-    lagging = cyn.clients.pop()
+    lagging = cyn.clients[-1]
     lagging.send("report_winner")
     assert lagging.receive() == "waiting"
     lan.drop_incoming(2, [0, 1])
