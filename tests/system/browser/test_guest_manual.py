@@ -69,6 +69,16 @@ def find_secret(phone, field, button, output):
         low, high = (guess + 1, high) if answer == "Higher." else (low, guess - 1)
 
 
+def bid(phone, card):
+    """Bid a card, and wait until the page has removed it.
+
+    Until then, the page still shows the other cards of this round, and the game would reject a tap on one.
+    """
+    label = f"Bid {card}"
+    phone.tap(label)
+    phone.browser.until(f"no button {label!r}", lambda: label not in phone.browser.text("#actions"))
+
+
 def test_the_guessing_game_needs_only_guests_and_actions(run, phone):
     _, url = run(with_lines(readme.GUESS, FOR_GUESS))
     phone.join(url, "Ben")
@@ -86,7 +96,7 @@ def test_the_tutorial_game_needs_only_guests_and_actions(run, phone, tmp_path):
     for card in range(1, 6):
         phone.until_shown(f"Bid {card}")
         assert phone.layout_flaws() == []
-        phone.tap(f"Bid {card}")
+        bid(phone, card)
         ada.next_line("^Bid one of")
         ada.type(str(card - 1 or 5))
     phone.browser.until_text("#result", "Ben")
@@ -99,7 +109,7 @@ def test_a_shared_screen_hosts_a_guest_and_a_random_bot(run, phone, tmp_path):
     phone.tap("Add bot")
     phone.tap("Start now")
     for card in range(1, 6):
-        phone.tap(f"Bid {card}")
+        bid(phone, card)
     screen.next_line("^Winners:")
     assert (tmp_path / "join.png").read_bytes().startswith(b"\x89PNG")
 
