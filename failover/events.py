@@ -10,7 +10,7 @@ An event can be out of date by the time it is read, so check `member.is_host` be
 from __future__ import annotations
 
 from dataclasses import dataclass, field, fields
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 from failover.ids import Epoch, Generation, LogIndex, MemberId
 
@@ -56,10 +56,7 @@ class _MigrationEvent(_Event):
         return getattr(self, "_is_for_fitness", False)
 
 
-_Migration = TypeVar("_Migration", bound=_MigrationEvent)
-
-
-def mark_for_fitness(event: _Migration, is_for_fitness: bool) -> _Migration:
+def mark_for_fitness[Migration: _MigrationEvent](event: Migration, is_for_fitness: bool) -> Migration:
     """Set `is_for_fitness` on a new event, and return the event."""
     object.__setattr__(event, "_is_for_fitness", is_for_fitness)
     return event

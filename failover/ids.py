@@ -8,9 +8,7 @@ from functools import cache
 from hashlib import blake2s
 from operator import attrgetter
 from types import CodeType, FunctionType
-from typing import Any, NamedTuple, NewType, TypeVar, cast, dataclass_transform
-
-_T = TypeVar("_T")
+from typing import Any, NamedTuple, NewType, cast, dataclass_transform
 
 MemberId = NewType("MemberId", bytes)
 """A member's identity: its 32-byte public key. It is generated with the member's storage and never reused."""
@@ -44,19 +42,19 @@ NO_GENERATION = Generation(bytes(GENERATION_SIZE))
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(dataclasses.field,))
-def immutable(cls: type[_T]) -> type[_T]:
+def immutable[T](cls: type[T]) -> type[T]:
     """Turn a class into a hashable dataclass whose immutability is enforced only by the type checker.
 
     Use this for internal values. A real frozen dataclass sets each field through `object.__setattr__`, which makes
     instances about four times slower to create, and it compiles six methods at import time.
     """
-    return cast(type[_T], _define(cls, is_hashable=True))
+    return cast(type[T], _define(cls, is_hashable=True))
 
 
 @dataclass_transform(field_specifiers=(dataclasses.field,))
-def mutable(cls: type[_T]) -> type[_T]:
+def mutable[T](cls: type[T]) -> type[T]:
     """Turn an internal class into a slotted dataclass, like `dataclass(slots=True)` but faster at import."""
-    return cast(type[_T], _define(cls, is_hashable=False))
+    return cast(type[T], _define(cls, is_hashable=False))
 
 
 def _define(cls: Any, *, is_hashable: bool) -> Any:

@@ -11,7 +11,7 @@ import os
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
-from typing import TYPE_CHECKING, Generic, Literal, cast
+from typing import TYPE_CHECKING, Literal, cast
 
 import trio
 
@@ -51,7 +51,7 @@ from failover.settings import Settings
 from failover.state.application import Application, application_id_of
 from failover.state.cluster_info import Invite, open_invites
 from failover.state.log_records import CloseInvite, RemoveMember
-from failover.state.state_machine import StateMachine, View, WitnessMachine
+from failover.state.state_machine import StateMachine, WitnessMachine
 from failover.state.versions import versions_of
 from failover.storage.contract import Storage
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
@@ -62,7 +62,7 @@ if TYPE_CHECKING:
 
 
 @ki_protected
-class Member(Generic[View]):
+class Member[View = object]:
     """The local member of a cluster.
 
     Create it with `open_member`, and use it only from the trio event loop that opened it.
@@ -578,7 +578,7 @@ class Member(Generic[View]):
 
 @ki_protected
 @asynccontextmanager
-async def open_member(
+async def open_member[View = object](
     machine: StateMachine[View],
     *,
     storage: Storage | str | os.PathLike[str] | None = None,

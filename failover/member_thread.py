@@ -21,7 +21,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from types import TracebackType
-from typing import Any, Generic, Literal, TypeVar, cast
+from typing import Any, Literal, cast
 
 import trio
 
@@ -44,7 +44,7 @@ from failover.node.runtime.surroundings import Surroundings
 from failover.node.status import Status
 from failover.settings import Settings
 from failover.state.cluster_info import Invite
-from failover.state.state_machine import StateMachine, View
+from failover.state.state_machine import StateMachine
 from failover.storage.contract import Storage
 from failover.storage.memory import MemoryStorage
 from failover.util.call_result import CallResult, is_in_asyncio
@@ -52,7 +52,6 @@ from failover.util.loop_thread import LoopThread
 
 log = logging.getLogger("failover")
 
-_T = TypeVar("_T")
 
 SEND_QUEUE_MAX = 256
 """The maximum number of unreliable messages that can wait for the member's thread to send them.
@@ -67,7 +66,7 @@ After logging, `close` keeps waiting, unless it was called from an asyncio event
 """
 
 
-class MemberThread(Generic[View]):
+class MemberThread[View = object]:
     """A `Member` that runs in a background thread and can be used from any other thread.
 
     Methods do not block unless their documentation says so. Most return a `concurrent.futures.Future`, which
@@ -403,7 +402,7 @@ class MemberThread(Generic[View]):
         """Return a future for a report on this member and its peers. See `Member.status`."""
         return self._run_sync(Member.status)
 
-    def run(self, function: Callable[[Member[View]], Awaitable[_T]]) -> CallResult[_T]:
+    def run[T](self, function: Callable[[Member[View]], Awaitable[T]]) -> CallResult[T]:
         """Run `await function(member)` as a task in the member's thread, and return a future for its result.
 
         Closing the member cancels the task, and the future then raises `OutcomeUnknown`. If the future raises
@@ -413,7 +412,7 @@ class MemberThread(Generic[View]):
         the built-in UDP transport, a member that blocks anyway stays connected for up to `Settings.serve_hang_s`,
         because a separate thread sends its heartbeats. A custom transport has no such thread.
         """
-        future: CallResult[_T] = CallResult()
+        future: CallResult[T] = CallResult()
         closed = "this member is closed; the call had no effect"
 
         async def run_call(member: Member[View]) -> None:
@@ -447,14 +446,14 @@ class MemberThread(Generic[View]):
         self._thread.opened.add_done_callback(post)
         return future
 
-    def _run_sync(self, function: Callable[[Member[View]], _T]) -> CallResult[_T]:
-        async def call(member: Member[View]) -> _T:
+    def _run_sync[T](self, function: Callable[[Member[View]], T]) -> CallResult[T]:
+        async def call(member: Member[View]) -> T:
             return function(member)
 
         return self.run(call)
 
 
-def start_member(
+def start_member[View = object](
     machine: StateMachine[View] | Callable[[], StateMachine[View]],
     *,
     storage: Storage | str | os.PathLike[str] | None = None,

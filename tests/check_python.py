@@ -6,10 +6,11 @@ valid in old versions of Python 3.
 
 import sys
 
-NEEDED = (3, 11)
+NEEDED = (3, 14)
 
 if sys.version_info < NEEDED:
     sys.exit(
         "failover needs Python {}.{} or newer, but this is Python {}.{}. ".format(*NEEDED, *sys.version_info)
-        + "Install it from https://www.python.org/downloads/, and repeat the command in a new terminal."
+        + "Install it from https://www.python.org/downloads/, or on Linux with pyenv or uv, "
+        + "and repeat the command in a new terminal."
     )

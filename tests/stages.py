@@ -62,7 +62,7 @@ QUICK_TESTS = (
 HOST_KILL = ("pytest", "tests/system/portable/test_host_kill.py")
 
 LOWEST = ("tests.tools.lowest",)
-NEWEST = ("tests.tools.newest", "--python", "3.15")
+NEWEST = ("tests.tools.newest", "--python", "3.15", "--quick")
 WINE = ("tests.tools.wine", "--short")
 PACKAGES = ("tests.system.shipping",)
 

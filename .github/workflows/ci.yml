@@ -23,7 +23,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-latest, windows-latest, macos-latest]
-        python: ["3.11", "3.14"]
+        python: ["3.14", "3.15"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 60
     defaults:
@@ -55,14 +55,16 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 360 # with the long tier
     container:
-      image: debian:12
+      image: python:3.14-bookworm # the version in .python-version
       options: --privileged --init --shm-size=1g # the tests create network namespaces and mount small disks
     steps:
-      - run: apt-get update -qq && apt-get install -y -qq --no-install-recommends bzip2 ca-certificates git
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the mixed-version tests take the released libraries from the history
       - run: git config --global --add safe.directory "$PWD" # the container's user does not own the checkout
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "26"
       - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -24,7 +24,7 @@ jobs:
         include:
           # A Linux build needs the glibc that it was built with. Debian 12 keeps that at 2.36 on any runner.
           - os: ubuntu-latest
-            container: python:3.13-bookworm
+            container: python:3.15-bookworm
     runs-on: ${{ matrix.os }}
     container: ${{ matrix.container }}
     timeout-minutes: 30
@@ -33,7 +33,7 @@ jobs:
       - if: ${{ !matrix.container }}
         uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - run: python -m pip install '.[pack,game]'
       - run: failover pack sidecar
       - run: failover pack game demo_game --name hexhold
@@ -63,7 +63,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.13"
+          python-version: "3.15"
       - uses: actions/download-artifact@v8
         with:
           pattern: sidecar-*

@@ -9,7 +9,7 @@ import re
 import sys
 from collections.abc import Callable, Container
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -20,8 +20,6 @@ from demo_game.rules.land import SIZES
 from demo_game.table.table import NAME_LENGTH_MAX, TURN_S, clean
 from demo_game.window.start import DisplayOptions
 
-Function = TypeVar("Function", bound=Callable[..., Any])
-
 TICKET_VARIABLE = "FAILOVER_TICKET"
 SIZE_MIN = 960, 540
 SKILLS = click.Choice([skill.name.lower() for skill in Skill])
@@ -29,7 +27,9 @@ MAPS = click.Choice([size.name for size in SIZES])
 _MAP_NAMES = ", ".join(size.name for size in SIZES)
 
 
-def _combine(*options: Callable[[Function], Function]) -> Callable[[Function], Function]:
+def _combine[Function: Callable[..., Any]](
+    *options: Callable[[Function], Function],
+) -> Callable[[Function], Function]:
     """Combine several option decorators into one, keeping their order in the help text."""
 
     def decorate(function: Function) -> Function:
@@ -128,7 +128,7 @@ player_options = _combine(
 """A decorator that adds the command-line options for the local player, network and storage."""
 
 
-def game_options(*, alone: bool) -> Callable[[Function], Function]:
+def game_options[Function: Callable[..., Any]](*, alone: bool) -> Callable[[Function], Function]:
     """Return a decorator that adds the options for setting up a new game.
 
     Args:

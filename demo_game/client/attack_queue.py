@@ -10,12 +10,9 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from demo_game.table.machine import Applied, Observer
 from demo_game.table.table import Table
-
-T = TypeVar("T")
 
 ATTACKS_MAX = 16
 
@@ -69,7 +66,7 @@ class AttackQueue(Observer):
         return _drain(self._ends)
 
 
-def _drain(queue: deque[T]) -> list[T]:
+def _drain[T](queue: deque[T]) -> list[T]:
     taken = []
     while queue:
         taken.append(queue.popleft())

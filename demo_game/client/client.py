@@ -12,7 +12,7 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import suppress
 from dataclasses import fields, replace
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import trio
 
@@ -38,7 +38,6 @@ from demo_game.table.table import Phase, Table
 
 log = logging.getLogger("demo_game")
 
-T = TypeVar("T")
 
 STATUS_S = 0.25
 """Seconds between status updates. They are four times as frequent while there is no host."""
@@ -431,7 +430,7 @@ class Client:
     def _track(self, future: Future[Any]) -> None:
         self._calls.add(Call(future, lambda _: None, self._report))
 
-    def _wake_when_done(self, future: Future[T]) -> Future[T]:
+    def _wake_when_done[T](self, future: Future[T]) -> Future[T]:
         future.add_done_callback(lambda _: self._wake())
         return future
 
@@ -538,7 +537,7 @@ class Client:
                 nursery.start_soon(self._keep_invitation, member)
                 self._wake()
                 await self._seat.run(member)
-        except* (failover.Closed, failover.OutcomeUnknown):
+        except* failover.Closed, failover.OutcomeUnknown:
             pass  # the member has stopped or no host has responded, and `poll` starts this task again if needed
 
     def _watch_outages(self, member: failover.Member) -> failover.OutageWatch:

@@ -235,7 +235,7 @@ async def _try_commit(host: failover.Host, command: Command) -> bool:
     """Commit one of the host's own commands, and return True if the state machine accepted the command."""
     try:
         reply = await host.commit(encode_order(Order(command)))
-    except (failover.NotHost, failover.OutcomeUnknown):
+    except failover.NotHost, failover.OutcomeUnknown:
         # There is no need to retry here. If this member is no longer the host, this task is about to be canceled.
         # The next host will propose the command again if the game state still calls for it.
         return False

@@ -3,8 +3,7 @@
 Each record is flushed to the operating system before the program continues, so the journal survives a process
 crash. The file is not synced to disk, because only the tests and the showcase read it.
 
-Timestamps come from `time.perf_counter`, a clock that all processes on a computer share. `time.monotonic` is too
-coarse: on Windows before Python 3.13, it advances in steps of 15.6 ms.
+Timestamps come from `time.perf_counter`, a clock that all processes on a computer share.
 """
 
 from __future__ import annotations

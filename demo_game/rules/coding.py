@@ -28,14 +28,13 @@ from collections.abc import Callable
 from dataclasses import fields, is_dataclass
 from enum import IntEnum
 from functools import cache
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 U8 = Annotated[int, "B"]
 U16 = Annotated[int, "H"]
 U32 = Annotated[int, "I"]
 U64 = Annotated[int, "Q"]
 
-T = TypeVar("T")
 
 _Write = Callable[[Any, bytearray], None]
 _Read = Callable[["_Reader"], Any]
@@ -77,7 +76,7 @@ def encode(value: object) -> bytes:
     return bytes(out)
 
 
-def decode_untrusted(kind: type[T], data: bytes) -> T:
+def decode_untrusted[T](kind: type[T], data: bytes) -> T:
     """Decode an instance of the dataclass `kind`.
 
     Raises:

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TextIO, TypeVar
+from typing import Any, TextIO
 
 import psutil
 
@@ -24,7 +24,6 @@ from demo_game.table.table import Phase, Table
 from demo_game.terminal.board_text import NetworkRow
 
 NAMES = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")
-T = TypeVar("T")
 START_S_MAX = 45.0
 """Timeout in seconds for each of two steps: starting the first player, and starting the game.
 
@@ -397,7 +396,7 @@ class Players:
 
     # --- waiting -------------------------------------------------------------------------
 
-    def wait_for(
+    def wait_for[T](
         self, seen: Callable[[], T | None], at_most_s: float, or_else: str, show: Callable[[], None] = lambda: None
     ) -> T:
         """Poll the journals until the callback `seen` returns a value other than None, and return that value.

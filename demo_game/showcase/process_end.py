@@ -63,6 +63,6 @@ def ask_to_end(process: subprocess.Popen[bytes]) -> bool:
         return True
     try:
         process.send_signal(getattr(signal, "CTRL_BREAK_EVENT", 1))
-    except (OSError, SystemError):  # some versions of CPython wrap the OSError in a SystemError
+    except OSError, SystemError:  # some versions of CPython wrap the OSError in a SystemError
         return False
     return True

@@ -146,7 +146,7 @@ class Terminal:
         height -= sum(1 + len(line) // width for text in below for line in text.splitlines()) + 2
         if console.is_terminal:
             console.clear()
-        console.print(render(_scene(client, banner), *map(max, BOARD_SIZE_MIN, (width, height))))
+        console.print(render(_scene(client, banner), *map(max, BOARD_SIZE_MIN, (width, height), strict=True)))
         for line in below:
             self._print(line)
         fits = width >= BOARD_SIZE_MIN[0] and height >= BOARD_SIZE_MIN[1]

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import trio
@@ -23,8 +23,6 @@ from failover.service.cluster_file import SECRET_SIZE, SIZE_MAX, ClusterFile, se
 from failover.service.command_runner import CommandRunner
 from failover.service.machine import LocalConfig, run_machine
 from failover.service.protection import Protection
-
-_F = TypeVar("_F", bound=Callable[..., Any])
 
 
 @click.command()
@@ -69,7 +67,7 @@ def init(file: Path, members: str, expect: int | None, name: str | None) -> None
         )
 
 
-def machine_options(command: _F) -> _F:
+def machine_options[F: Callable[..., Any]](command: F) -> F:
     """Add the FILE argument and the per-machine options that `run` and `member` share."""
     for option in (
         click.option(

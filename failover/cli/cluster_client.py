@@ -14,7 +14,7 @@ from contextlib import suppress
 from functools import partial
 from http.client import HTTPException, HTTPResponse
 from pathlib import Path
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from urllib.parse import quote
 
 import click
@@ -33,7 +33,6 @@ VALUE_MAX = 60_000
 STREAM_TIMEOUT_S = 45.0
 """Seconds without data after which an event stream counts as broken. A member sends some every 15 s."""
 RECONNECT_DELAY_S = 1.0
-_F = TypeVar("_F", bound=Callable[..., Any])
 
 
 class Unavailable(click.ClickException):
@@ -116,7 +115,7 @@ def _read_with_tls(file: Path) -> tuple[ClusterFile, ssl.SSLContext | None]:
         raise click.ClickException(str(error)) from None
 
 
-def member_options(command: _F) -> _F:
+def member_options[F: Callable[..., Any]](command: F) -> F:
     """Add the FILE argument and the `--at` option, which selects the member to contact."""
     at = click.option(
         "--at",
@@ -220,14 +219,11 @@ def monitor(file: Path, members: tuple[str, ...], port: int) -> None:
             url = await nursery.start(serve)
             click.echo(f"{url}/#token={cluster.token}")
 
-    problem = None
     with suppress(KeyboardInterrupt):
         try:
             trio.run(show)
         except* failover.FailoverError as group:
-            problem = str(group.exceptions[0])
-    if problem is not None:  # before Python 3.11.4, raising inside `except*` wraps the exception in a group
-        raise click.ClickException(problem)
+            raise click.ClickException(str(group.exceptions[0])) from None
 
 
 def http_addresses(group: failover.Group) -> dict[str, str]:

@@ -10,7 +10,7 @@ import os
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -22,10 +22,9 @@ LEVELS = {"trace": TRACE} | {
 }
 FILE_SIZE_MAX = 10_000_000
 FILES = 5
-_F = TypeVar("_F", bound=Callable[..., Any])
 
 
-def log_options(command: _F) -> _F:
+def log_options[F: Callable[..., Any]](command: F) -> F:
     """Add the logging options to a command. Pass their values to `configure_logging`."""
     for option in (
         click.option("--log-json", is_flag=True, help="Write the log as one JSON object per line."),

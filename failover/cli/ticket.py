@@ -58,7 +58,7 @@ def _format_expiry(expires_at: int) -> str:
         return "never"
     try:
         moment = datetime.fromtimestamp(expires_at, UTC)
-    except (OverflowError, ValueError, OSError):  # the year is beyond this platform's date range
+    except OverflowError, ValueError, OSError:  # the year is beyond this platform's date range
         return "in the far future"
     over = " (expired)" if moment < datetime.now(UTC) else ""
     return f"{moment:%Y-%m-%d %H:%M} UTC{over}"

@@ -24,14 +24,12 @@ import types
 import typing
 from collections.abc import Callable, Mapping
 from functools import cache, partial
-from typing import Annotated, Any, NewType, TypeVar, cast
+from typing import Annotated, Any, NewType, cast
 
 from failover import ids
 from failover.encoding.bounds import BYTES_SIZE_MAX, FROZENSET_ITEMS_MAX, INT_MAX, TUPLE_ITEMS_MAX, MaxSize, Range
 from failover.errors import MalformedBytes
 from failover.ids import immutable
-
-_Key = TypeVar("_Key")
 
 _EXACT_SIZES: dict[object, int] = {
     ids.MemberId: ids.MEMBER_ID_SIZE,
@@ -124,7 +122,7 @@ def decoder_of(cls: type, *, tagged: bool = True) -> Callable[[Any], Any]:
     return Compiler().decoder(cls, tagged=tagged)
 
 
-def lazy_table(builders: Mapping[_Key, Callable[[], Callable[[Any], Any]]]) -> dict[_Key, Callable[[Any], Any]]:
+def lazy_table[Key](builders: Mapping[Key, Callable[[], Callable[[Any], Any]]]) -> dict[Key, Callable[[Any], Any]]:
     """Return a dict of functions that are built lazily, each by calling its entry in `builders`.
 
     Each value starts as a stub. When the stub is first called, it builds the real function, stores that function
@@ -132,11 +130,11 @@ def lazy_table(builders: Mapping[_Key, Callable[[], Callable[[Any], Any]]]) -> d
     function.
     """
 
-    def build_and_call(key: _Key, value: Any) -> Any:
+    def build_and_call(key: Key, value: Any) -> Any:
         table[key] = function = builders[key]()
         return function(value)
 
-    table: dict[_Key, Callable[[Any], Any]] = {key: partial(build_and_call, key) for key in builders}
+    table: dict[Key, Callable[[Any], Any]] = {key: partial(build_and_call, key) for key in builders}
     return table
 
 

@@ -65,7 +65,7 @@ class ClientStream:
                 self._changed.unpark_all()
                 while len(self._unread) >= READ_AHEAD_MAX:
                     await self._changed.park()
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             self._is_broken = True
         self.at_eof = True
         self._changed.unpark_all()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from failover.http.messages import HttpError
 
@@ -25,10 +25,7 @@ class Routable(Protocol):
         """Whether the route is read-only, and may therefore also be requested with HEAD."""
 
 
-RouteT = TypeVar("RouteT", bound=Routable)
-
-
-class RouteTable(Generic[RouteT]):
+class RouteTable[RouteT: Routable]:
     """Finds the route that matches a request's method and path.
 
     Each route's path is split into the text before its parameter and the text after it. For example,

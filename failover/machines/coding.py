@@ -9,14 +9,12 @@ from __future__ import annotations
 
 import hashlib
 import io
-from typing import Any, NoReturn, Protocol, TypeVar
+from typing import Any, NoReturn, Protocol
 
 import cbor2
 
 from failover import MalformedBytes, UsageError
 from failover.util import interruptible
-
-T = TypeVar("T")
 
 DEPTH_MAX = 32
 """The maximum nesting depth of lists and dicts in a value that the `PLAIN` codec accepts."""
@@ -111,7 +109,7 @@ def _hash(parts: tuple[bytes, ...]) -> int:
 # --- codecs for user values ---
 
 
-class Codec(Protocol[T]):
+class Codec[T](Protocol):
     """Converts the application's values to and from bytes.
 
     Equal values must encode to equal bytes, because the state machine compares only the encoded form.

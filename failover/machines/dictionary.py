@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import trio
 
@@ -32,14 +32,10 @@ from failover.machines.dictionary_machine import (
     value_hash,
 )
 
-K = TypeVar("K")
-V = TypeVar("V")
-T = TypeVar("T")
-
 COMMAND_SIZE_MAX = 65_536
 
 
-class Reads(Generic[K, V]):
+class Reads[K, V]:
     """Read access to the local copy of the dictionary. Reads are thread-safe and never use the network.
 
     The local copy may lag slightly behind the host. Each call uses the latest view, so fetch `view` once if
@@ -77,7 +73,7 @@ class Reads(Generic[K, V]):
         return len(self.view)
 
 
-class Dictionary(Reads[K, V]):
+class Dictionary[K, V](Reads[K, V]):
     """A handle to the dictionary that all members share. A member can have any number of handles.
 
     Every write method takes a `timeout` in seconds (None means `Settings.request_timeout_s`) and can raise:
@@ -144,7 +140,7 @@ class Dictionary(Reads[K, V]):
         """
         return await self._change(expect, write, timeout)
 
-    async def update(
+    async def update[T](
         self,
         function: Callable[[Draft[K, V]], T],
         *,
@@ -219,7 +215,7 @@ class Dictionary(Reads[K, V]):
         return code == DONE
 
 
-class Draft(Generic[K, V]):
+class Draft[K, V]:
     """The transaction that `Dictionary.update` passes to your function. Read and write it like a dict.
 
     A draft shows the dictionary as it was when the draft was created, plus the draft's own writes. A draft does
@@ -272,7 +268,7 @@ class Draft(Generic[K, V]):
         return Command(conditions, tuple(self._written.items()) if with_writes else ())
 
 
-class Watch(Generic[K, V]):
+class Watch[K, V]:
     """Reports which keys of the dictionary have changed, by comparing an earlier view with the latest one.
 
     A watch keeps only the last view that it saw, so there is no buffer for a slow reader to overflow. If a key
@@ -322,7 +318,7 @@ class Watch(Generic[K, V]):
 
 
 @asynccontextmanager
-async def open_dictionary(
+async def open_dictionary[K, V](
     *,
     keys: Codec[K] = DEFAULT_KEYS,
     values: Codec[V] = DEFAULT_VALUES,

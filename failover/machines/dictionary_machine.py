@@ -11,16 +11,13 @@ import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from enum import Enum
-from typing import Generic, TypeVar, cast
+from typing import cast
 
 import failover
 from failover.machines.changes import DONE, FULL, MALFORMED, UNMET, Listeners, reply
 from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import DEFAULT_KEYS, DEFAULT_VALUES, Codec, MultisetHash, Reader, number, sized
 from failover.machines.tree import Tree, differences
-
-K = TypeVar("K")
-V = TypeVar("V")
 
 KEY_SIZE_MAX = 1_024
 """Maximum size of an encoded key, in bytes."""
@@ -50,7 +47,7 @@ ABSENT = Absent.ABSENT
 
 
 @dataclass(frozen=True, slots=True)
-class Change(Generic[K, V]):
+class Change[K, V]:
     """A change to one key. `before` is `ABSENT` for a new key, and `after` is `ABSENT` for a deleted key."""
 
     key: K
@@ -104,7 +101,7 @@ def value_hash(value: bytes | None) -> bytes:
     )
 
 
-class DictionaryView(Mapping[K, V], Generic[K, V]):
+class DictionaryView[K, V](Mapping[K, V]):
     """An immutable, thread-safe mapping with the dictionary's contents at one point in the log.
 
     Keys are ordered by their encoded bytes. Values are decoded on every access, so modifying a returned list does
@@ -169,7 +166,7 @@ class DictionaryView(Mapping[K, V], Generic[K, V]):
         return ABSENT if data is None else self._values.decode(data)
 
 
-class DictionaryMachine(Generic[K, V]):
+class DictionaryMachine[K, V]:
     """The state machine behind the replicated dictionary.
 
     Pass it to `open_member`, then wrap the member in a `Dictionary`.

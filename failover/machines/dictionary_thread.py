@@ -12,19 +12,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import failover
 from failover.machines.coding import DEFAULT_KEYS, DEFAULT_VALUES, Codec
 from failover.machines.dictionary import Dictionary, Draft, Reads, Watch
 from failover.machines.dictionary_machine import SIZE_MAX, Absent, DictionaryMachine, DictionaryView
 
-K = TypeVar("K")
-V = TypeVar("V")
-T = TypeVar("T")
 
-
-class DictionaryThread(Reads[K, V]):
+class DictionaryThread[K, V](Reads[K, V]):
     """A non-blocking version of `Dictionary` for a `MemberThread`. Methods that contact the host return futures.
 
     To wait for a write, call `result` on its future: `board.set("a", 1).result(10)`. The futures raise the same
@@ -61,7 +57,7 @@ class DictionaryThread(Reads[K, V]):
         """Atomically apply `write` if every condition in `expect` holds. See `Dictionary.transact`."""
         return self.member.run(lambda member: Dictionary[K, V](member).transact(expect, write, timeout=timeout))
 
-    def update(self, function: Callable[[Draft[K, V]], T], *, timeout: float | None = None) -> Future[T]:
+    def update[T](self, function: Callable[[Draft[K, V]], T], *, timeout: float | None = None) -> Future[T]:
         """Run `function` as a transaction in the member's thread. See `Dictionary.update`."""
         return self.member.run(lambda member: Dictionary[K, V](member).update(function, timeout=timeout))
 
@@ -81,7 +77,7 @@ class DictionaryThread(Reads[K, V]):
 
 
 @contextmanager
-def start_dictionary(
+def start_dictionary[K, V](
     *,
     keys: Codec[K] = DEFAULT_KEYS,
     values: Codec[V] = DEFAULT_VALUES,

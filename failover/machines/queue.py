@@ -20,7 +20,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 from types import TracebackType
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, cast
 
 import trio
 
@@ -42,8 +42,6 @@ from failover.machines.coding import DEFAULT_VALUES, Codec, Reader, number, size
 from failover.machines.queue_machine import BODY_SIZE_MAX, SIZE_MAX, TOPIC_SIZE_MAX, QueueMachine, encode
 from failover.machines.queue_state import QueueView
 from failover.util.trio_tools import open_unwrapping_nursery
-
-T = TypeVar("T")
 
 HOLD_S = 30.0
 MAINTENANCE_INTERVAL_S = 1.0
@@ -147,7 +145,7 @@ class Item:
         return f"<Item {self.number} of {self.topic!r}>"
 
 
-class _BackgroundCall(Generic[T]):
+class _BackgroundCall[T]:
     """A call that runs in its own task, so that it continues even if its caller is canceled."""
 
     def __init__(self) -> None:
@@ -271,7 +269,7 @@ class Queue:
             with suppress(failover.FailoverError):
                 await call.result.nack()
 
-    def _start_background(self, function: Callable[[], Awaitable[T]]) -> _BackgroundCall[T]:
+    def _start_background[T](self, function: Callable[[], Awaitable[T]]) -> _BackgroundCall[T]:
         self._check()
         call = _BackgroundCall[T]()
         self._nursery.start_soon(call.run, function)
@@ -449,7 +447,7 @@ def _is_member_id(owner: bytes) -> bool:
 def _topic(topic: str) -> bytes:
     try:
         coded = topic.encode()
-    except (AttributeError, UnicodeEncodeError):
+    except AttributeError, UnicodeEncodeError:
         raise failover.UsageError(f"topic must be a valid Unicode string, got {topic!r}") from None
     if len(coded) > TOPIC_SIZE_MAX:
         raise failover.UsageError(f"topic must be at most {TOPIC_SIZE_MAX} bytes in UTF-8, got {len(coded)} bytes")

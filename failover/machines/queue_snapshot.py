@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import TypeVar
 
 from failover.machines.chunks import ChunkReader, in_chunks
 from failover.machines.coding import number, sized
 from failover.machines.queue_state import Consumer, Item, State, ready_key
 from failover.machines.tree import Tree
-
-V = TypeVar("V")
 
 _FORMAT = b"failover queue 1\n"
 
@@ -74,7 +71,7 @@ def _item(source: ChunkReader) -> Item:
     return Item(source.number(), source.take(source.number(1)), source.take(source.number(2)))
 
 
-def _check_ascending(pairs: Iterator[tuple[bytes, V]], source: ChunkReader) -> Iterator[tuple[bytes, V]]:
+def _check_ascending[V](pairs: Iterator[tuple[bytes, V]], source: ChunkReader) -> Iterator[tuple[bytes, V]]:
     last = b""
     for key, value in pairs:
         source.check(key > last, "keys are out of order")

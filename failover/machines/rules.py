@@ -68,7 +68,7 @@ class Rules:
             # it from a snapshot. For example, this turns tuples into lists.
             self._stored, self._state = round_trip(self._state)
         # These errors may occur on only some computers, so turning them into a reply would make members diverge.
-        except (MemoryError, RecursionError):
+        except MemoryError, RecursionError:
             raise
         except Exception as error:
             # Do not log MalformedBytes. It means that a player sent an undecodable move, not that `play` has a

@@ -12,9 +12,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
-from typing import Any, Generic, TypeVar
-
-V = TypeVar("V")
+from typing import Any
 
 FANOUT_MAX = 32
 """Maximum number of children or values in a node."""
@@ -36,7 +34,7 @@ class _Node:
         self.children = children
 
 
-class Tree(Generic[V]):
+class Tree[V]:
     """An immutable sorted map with byte string keys. Values cannot be None, because None marks an absent key."""
 
     __slots__ = ("_length", "_root")
@@ -111,7 +109,7 @@ class Tree(Generic[V]):
         return Tree(root, length)
 
 
-def differences(before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | None, V | None]]:
+def differences[V](before: Tree[V], after: Tree[V]) -> Iterator[tuple[bytes, V | None, V | None]]:
     """Yield `(key, old value, new value)` for each key that differs between two trees, in key order.
 
     Shared subtrees are skipped, so the cost scales with the number of changes rather than the number of keys.

@@ -106,7 +106,7 @@ def lan_ips() -> list[str]:
     routed = routed_ips([socket.AF_INET, socket.AF_INET6])
     try:
         links = _links_for_phones(_active_addresses(), routed)
-    except (OSError, RuntimeError):  # listing can fail while a VPN connects or disconnects
+    except OSError, RuntimeError:  # listing can fail while a VPN connects or disconnects
         return [ip for ip in routed if _may_offer(ip)][:1] or ["127.0.0.1"]
     ranked = sorted(links, key=lambda ip: (links[ip], ":" in ip, ip not in routed))
     ipv4_lans = [ip for ip in ranked if links[ip] is _Link.LAN and ":" not in ip]
@@ -122,7 +122,7 @@ def lan_problem(ip: str) -> str:
         return "This computer is not connected to a network. Connect it to the phones' Wi-Fi."
     try:
         addresses = _active_addresses()
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return ""
     # The check for NAT comes first, because a container's adapter can have the name of a tunnel.
     if problem := _nat_problem(ip, addresses):
@@ -255,7 +255,7 @@ def list_networks(is_uncached: bool = False) -> Networks | None:
         _cached_listing.cache_clear()
     try:
         addresses = _active_addresses()
-    except (OSError, RuntimeError, psutil.Error):
+    except OSError, RuntimeError, psutil.Error:
         return None
     routed = routed_ips([socket.AF_INET, socket.AF_INET6])
     direct = set()

@@ -128,7 +128,7 @@ class UdpTransport:
         for _ in range(16):  # each failed call clears one pending error from the socket
             try:
                 data, name = self._recvfrom(DATAGRAM_READ_SIZE)
-            except (BlockingIOError, InterruptedError):
+            except BlockingIOError, InterruptedError:
                 return None
             except OSError as error:
                 if error.errno == errno.EBADF:

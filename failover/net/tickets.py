@@ -181,7 +181,7 @@ class Ticket:
         raw, is_exact = _from_base32(letters[len(PREFIX) :])
         try:
             return _unpack_untrusted(raw, is_exact)
-        except (MalformedBytes, AssertionError, error):
+        except MalformedBytes, AssertionError, error:
             raise BadTicket("this ticket was mistyped or corrupted; copy the whole ticket again") from None
 
 

@@ -99,7 +99,7 @@ class Membership:
         """Return how many of the voters in `present` can fail before the rest no longer form a quorum."""
         return min(quorum.survivable(voters, present) for voters in self.voter_sets())
 
-    def quorum_value(self, value_of: Callable[[MemberId], quorum.Value]) -> quorum.Value:
+    def quorum_value[Value: float](self, value_of: Callable[[MemberId], Value]) -> Value:
         """Return the largest value, such as a log index, that a majority of each voter set has reached."""
         value = quorum.majority_value(map(value_of, self.voters))
         return min(value, quorum.majority_value(map(value_of, self.outgoing))) if self.outgoing else value

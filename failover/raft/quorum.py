@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable
-from typing import TypeVar
 
 from failover.ids import MemberId
-
-Value = TypeVar("Value", bound=float)
 
 
 def majority(size: int) -> int:
@@ -25,7 +22,7 @@ def survivable(voters: Collection[MemberId], present: Collection[MemberId]) -> i
     return sum(voter in present for voter in voters) - majority(len(voters))
 
 
-def majority_value(values: Iterable[Value]) -> Value:
+def majority_value[Value: float](values: Iterable[Value]) -> Value:
     """Given one index or time per voter, return the largest value that a majority has reached."""
     descending = sorted(values, reverse=True)
     return descending[len(descending) // 2]

@@ -7,28 +7,13 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from os import PathLike
 from random import Random
-from typing import TYPE_CHECKING, Any, ClassVar, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, ClassVar, Concatenate, Protocol, overload
 
 from failover import DeterministicRandom, FailoverError, UsageError
 from failover.logs import player_logger
 
-if TYPE_CHECKING:  # type variables have defaults only from Python 3.13
-    import typing_extensions
-
-    Lobby = typing_extensions.TypeVar("Lobby", covariant=True, default=Any)  # noqa: PLC0105
-    Live = typing_extensions.TypeVar("Live", default=Any)
-else:
-    Lobby = TypeVar("Lobby", covariant=True)  # noqa: PLC0105
-    Live = TypeVar("Live")
-
 log = player_logger()
 
-State = TypeVar("State")
-State_co = TypeVar("State_co", covariant=True)
-Result = TypeVar("Result")
-Arguments = ParamSpec("Arguments")
-_T = TypeVar("_T")
-_Method = TypeVar("_Method", bound=Callable[..., Any])
 
 ROLE = "_failover_role"
 """The attribute in which the decorators record whether a method is a move or a timer."""
@@ -147,16 +132,16 @@ class RoomRandom(DeterministicRandom, Random):  # type: ignore[misc]  # the two 
         """See `random.getrandbits`."""
         return int.from_bytes(b"".join(self._bits().to_bytes(8) for _ in range(0, k, 64))) >> (-k % 64)
 
-    def sample(  # type: ignore[override]
-        self, items: Sequence[_T], count: int = 0, *, k: int | None = None, counts: Iterable[int] | None = None
-    ) -> list[_T]:
+    def sample[T](  # type: ignore[override]
+        self, items: Sequence[T], count: int = 0, *, k: int | None = None, counts: Iterable[int] | None = None
+    ) -> list[T]:
         """See `random.sample`."""
         if k is None and counts is None:
             return DeterministicRandom.sample(self, items, count)
         return Random.sample(self, items, count if k is None else k, counts=counts)
 
 
-class GameContext(Protocol[Lobby]):
+class GameContext[Lobby = Any](Protocol):
     """The `ctx` argument of `setup`, moves, ticks, timers and hooks. `GameContext[YourLobby]` types `lobby`."""
 
     @property
@@ -228,7 +213,7 @@ class GameContext(Protocol[Lobby]):
         """Let the clock continue from where it was stopped. This does nothing if it is running."""
         ...
 
-    def start_timer(
+    def start_timer[**Arguments](
         self,
         method: Callable[Concatenate[Any, GameContext, Arguments], None],
         seconds: float,
@@ -243,7 +228,7 @@ class GameContext(Protocol[Lobby]):
         """
         ...
 
-    def cancel_timer(
+    def cancel_timer[**Arguments](
         self,
         method: Callable[Concatenate[Any, GameContext, Arguments], None],
         /,
@@ -253,7 +238,7 @@ class GameContext(Protocol[Lobby]):
         """Cancel the timer that was started with these arguments, if it is running."""
         ...
 
-    def time_left(
+    def time_left[**Arguments](
         self,
         method: Callable[Concatenate[Any, GameContext, Arguments], None],
         /,
@@ -286,11 +271,11 @@ class GameContext(Protocol[Lobby]):
         ...
 
 
-class RoomHost(Protocol[State_co]):
+class RoomHost[State](Protocol):
     """The `host` argument of `Game.run_on_host`."""
 
     @property
-    def state(self) -> State_co:
+    def state(self) -> State:
         """A copy of the current state. Changing the copy has no effect; send a move instead.
 
         In a game with ticks, the copies share their `static` parts, so try out changes to those on a deep copy.
@@ -311,7 +296,7 @@ class RoomHost(Protocol[State_co]):
         """Wait for `seconds` without blocking the room."""
         ...
 
-    async def run_in_thread(
+    async def run_in_thread[**Arguments, Result](
         self, function: Callable[Arguments, Result], /, *args: Arguments.args, **kwargs: Arguments.kwargs
     ) -> Result:
         """Call a slow function in another thread, and return its result. The room keeps running meanwhile.
@@ -321,7 +306,7 @@ class RoomHost(Protocol[State_co]):
         """
         ...
 
-    async def send(
+    async def send[**Arguments, Result](
         self,
         seat: int,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
@@ -345,7 +330,7 @@ class RoomHost(Protocol[State_co]):
         ...
 
 
-def move(method: _Method) -> _Method:
+def move[Method: Callable[..., Any]](method: Method) -> Method:
     """Mark a method as a move that players can send: `def play(self, state, ctx, card: int)`.
 
     The method changes `state` in place. Its other arguments are checked against their annotations first. If it
@@ -357,9 +342,9 @@ def move(method: _Method) -> _Method:
 
 
 @overload
-def lobby_move(method: _Method, /) -> _Method: ...
+def lobby_move[Method: Callable[..., Any]](method: Method, /) -> Method: ...
 @overload
-def lobby_move(*, during_match: bool) -> Callable[[_Method], _Method]: ...
+def lobby_move[Method: Callable[..., Any]](*, during_match: bool) -> Callable[[Method], Method]: ...
 def lobby_move(method: Any = None, /, *, during_match: bool = False) -> Any:
     """Mark a method as a move that changes the lobby: `def choose_team(self, lobby, ctx, team: str)`.
 
@@ -368,14 +353,14 @@ def lobby_move(method: Any = None, /, *, during_match: bool = False) -> Any:
     allowed, such as a chat message, write `@lobby_move(during_match=True)`.
     """
 
-    def mark(method: _Method) -> _Method:
+    def mark[Method: Callable[..., Any]](method: Method) -> Method:
         setattr(method, DURING_MATCH, during_match)
         return move(method)
 
     return mark if method is None else mark(method)
 
 
-def timer(method: _Method) -> _Method:
+def timer[Method: Callable[..., Any]](method: Method) -> Method:
     """Mark a method as a timer that `ctx.start_timer` can schedule: `def out_of_time(self, state, ctx)`.
 
     A timer fires exactly once, even if the host changes or the room is saved and resumed. If the method raises an
@@ -385,7 +370,7 @@ def timer(method: _Method) -> _Method:
     return method
 
 
-def tick(rate: float, *, stream: bool = False) -> Callable[[_Method], _Method]:
+def tick[Method: Callable[..., Any]](rate: float, *, stream: bool = False) -> Callable[[Method], Method]:
     """Mark the game loop, with `@tick(60, stream=True)` above `def update(self, state, ctx, dt)`.
 
     During a match, the host calls it `rate` times a second, and runs the moves in between. The players' input is
@@ -408,7 +393,7 @@ def tick(rate: float, *, stream: bool = False) -> Callable[[_Method], _Method]:
     if not isinstance(stream, bool):
         raise UsageError(f"the stream option of @tick must be True or False, got {stream!r}")
 
-    def mark(method: _Method) -> _Method:
+    def mark(method: Method) -> Method:
         setattr(method, TICK_RATE, float(rate))
         setattr(method, IS_STREAMED, stream)
         return method
@@ -416,7 +401,7 @@ def tick(rate: float, *, stream: bool = False) -> Callable[[_Method], _Method]:
     return mark
 
 
-class Game(Generic[State]):
+class Game[State]:
     """The base class for a game's rules. Subclass `Game[YourState]`, and define `id`, `setup` and the moves.
 
     The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, typed dicts, enums,

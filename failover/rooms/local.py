@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, Concatenate, Generic, cast
+from typing import Any, Concatenate, cast
 
 from failover import Epoch, Generation, Term, UsageError
 from failover.rooms.events import RoomEvent
-from failover.rooms.game import Arguments, Game, GameContext, InvalidMove, Player, Result, RoomRandom, State
+from failover.rooms.game import Game, GameContext, InvalidMove, Player, RoomRandom
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.player.frame import Frame, Reader
@@ -22,7 +22,7 @@ from failover.worlds import World, show_clock
 from failover.worlds.annotated.conversion import Mismatch
 
 
-class LocalRoom(Generic[State]):
+class LocalRoom[State]:
     """Runs a match in memory, so that a test can play every seat.
 
     The constructor seats the players and starts the match. An exception in your code is raised to the test.
@@ -136,7 +136,7 @@ class LocalRoom(Generic[State]):
         events, state_changed = self._readers[member].take()
         return [*events, *state_changed]
 
-    def time_left(
+    def time_left[**Arguments](
         self,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], None],
         /,
@@ -151,7 +151,7 @@ class LocalRoom(Generic[State]):
         """Set the live value of the player in `seat`, which the rules see in `ctx.live`."""
         self._live[self._find(seat).id] = self._schema.live.encode(value)
 
-    def send(
+    def send[**Arguments, Result](
         self,
         seat: int | str,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],

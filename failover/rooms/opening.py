@@ -16,9 +16,9 @@ from failover import ListedGame, UsageError
 from failover.logs import player_logger
 from failover.rooms import tryout
 from failover.rooms.codes import looks_like_code
-from failover.rooms.game import Game, Live, Lobby, Player
+from failover.rooms.game import Game, Player
 from failover.rooms.reply import CALLBACK_WORKER
-from failover.rooms.room import Room, View
+from failover.rooms.room import Room
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
@@ -36,7 +36,7 @@ CALLBACK_EXIT_TIMEOUT_S = 5.0
 """How long the program's exit waits for a callback, which may be waiting for a window that no longer exists."""
 
 
-class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` also accepts a `Live`
+class GameTypes[View, Lobby = Any, Live = Any](Protocol):
     """Any `Game`. This protocol lets a type checker infer the types of `Room.view`, `lobby` and `live`."""
 
     @property
@@ -54,7 +54,7 @@ class GameTypes(Protocol[View, Lobby, Live]):  # type: ignore[misc]  # `Room` al
         ...
 
 
-def create_room(
+def create_room[View, Lobby = Any, Live = Any](
     game: type[GameTypes[View, Lobby, Live]],
     *,
     name: str,
@@ -93,7 +93,7 @@ def create_room(
     )
 
 
-def join_room(
+def join_room[View, Lobby = Any, Live = Any](
     game: type[GameTypes[View, Lobby, Live]],
     code: str,
     *,
@@ -131,7 +131,7 @@ def join_room(
     return open_in_thread(room_options(schema_of(game), code, name=name, plays=plays, network=options))
 
 
-def resume_room(
+def resume_room[View, Lobby = Any, Live = Any](
     game: type[GameTypes[View, Lobby, Live]],
     saved: SavedRoom,
     *,
@@ -159,7 +159,7 @@ def resume_room(
 
 
 @asynccontextmanager
-async def open_room(
+async def open_room[View, Lobby = Any, Live = Any](
     game: type[GameTypes[View, Lobby, Live]],
     code: str | SavedRoom | None = None,
     *,

@@ -14,7 +14,7 @@ from collections import deque
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import trio
 
@@ -55,7 +55,6 @@ __all__ = [
     "world_model",
 ]
 
-T = TypeVar("T")
 
 PROBLEM_SIZE_MAX = 400
 SAVE_REPORT_VALID_S = 2.0
@@ -180,7 +179,7 @@ class ServerLink:
                 on_change()
             await self._link.notifier.changed.wait()
 
-    def iterate_events(
+    def iterate_events[T](
         self, take: Callable[[], list[T]], is_closed: Callable[[], bool], unread: deque[T]
     ) -> AsyncIterator[T]:
         """Return an iterator like that of `Room.events`, for the events that a function returns."""
@@ -319,7 +318,7 @@ class _NoWorkingCopy:
     def create(self, setup: Callable[[], object]) -> bytes:
         raise UsageError("only the first save can start a game that has its own server")
 
-    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+    def edit[T](self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
         return saved.data, change(None)
 
     def prepare(self, saved: SavedWorld) -> None:

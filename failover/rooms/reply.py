@@ -7,13 +7,11 @@ from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
 from failover.util.worker import Worker
-
-_T = TypeVar("_T")
 
 CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default=None)
 """Runs the program's callbacks, if the current trio loop is a room's own."""
@@ -23,7 +21,7 @@ _WAKING_MODULES = (__name__, "asyncio.futures")
 """The callbacks of `await` and `asyncio.wrap_future` only wake a task, and must not queue behind the program's."""
 
 
-class Reply(Future[_T]):
+class Reply[T](Future[T]):
     """The pending result of a call to a `Room`. Most games ignore it, and handle `MoveRejected` events instead.
 
     Use `await reply` in trio or asyncio, and `reply.done()` or `reply.result(timeout)` in other code. Getting the
@@ -37,7 +35,7 @@ class Reply(Future[_T]):
         self._worker = worker
         self.set_running_or_notify_cancel()  # a call cannot be withdrawn
 
-    def result(self, timeout: float | None = None) -> _T:
+    def result(self, timeout: float | None = None) -> T:
         """Block until the call has finished, and return its result."""
         self.exception(timeout)
         if self._worker is not None and timeout != 0 and not trio.lowlevel.in_trio_task():
@@ -51,7 +49,7 @@ class Reply(Future[_T]):
             timeout = min(timeout, threading.TIMEOUT_MAX)  # a lock raises OverflowError for `math.inf`
         return super().exception(timeout)
 
-    def add_done_callback(self, fn: Callable[[Future[_T]], object]) -> None:
+    def add_done_callback(self, fn: Callable[[Future[T]], object]) -> None:
         """Call `fn(reply)` once the call has finished, even if the program does not poll.
 
         A room's callbacks run in order in a thread of their own, so one that blocks delays only the later ones.
@@ -65,7 +63,7 @@ class Reply(Future[_T]):
         else:
             super().add_done_callback(lambda reply: worker.submit(partial(fn, reply)))
 
-    def __await__(self) -> Generator[Any, None, _T]:
+    def __await__(self) -> Generator[Any, None, T]:
         yield from self._wait().__await__()
         return self.result()
 

@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from types import GenericAlias
-from typing import Any, Concatenate, Generic, Literal, Self, TypeVar
+from typing import Any, Concatenate, Literal, Self
 from unicodedata import normalize
 
 from failover import Choice, Interruption, Prompt, UsageError
@@ -19,13 +19,9 @@ from failover.rooms.codes import cleaned_name
 from failover.rooms.events import Paused, RoomClosed, RoomEvent, SeatRequested
 from failover.rooms.game import (
     NO_SEAT,
-    Arguments,
     GameContext,
     InvalidMove,
-    Live,
-    Lobby,
     Player,
-    Result,
     has_guests,
 )
 from failover.rooms.player import handover, kicking
@@ -42,11 +38,8 @@ from failover.rooms.threads.catch_up import CatchUp
 from failover.worlds import VARIABLE_LOCK, show_clock
 from failover.worlds.annotated.conversion import Mismatch
 
-View = TypeVar("View", covariant=True)  # noqa: PLC0105  # the name appears in the reference
-_Event = TypeVar("_Event")
 
-
-class Room(Generic[View, Lobby, Live]):
+class Room[View, Lobby = Any, Live = Any]:
     """This player's connection to a room. `create_room`, `join_room`, `resume_room` and `open_room` return one.
 
     Call `poll` once per frame. It returns the new events, and updates `view`, `lobby`, `phase`, `players` and
@@ -367,7 +360,7 @@ class Room(Generic[View, Lobby, Live]):
         """
         return "nowhere" if self._link.notifier.is_closed else self._link.invitation.reach
 
-    def time_left(
+    def time_left[**Arguments](
         self,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], None],
         /,
@@ -384,7 +377,7 @@ class Room(Generic[View, Lobby, Live]):
 
     # --- acting ---
 
-    def send(
+    def send[**Arguments, Result](
         self,
         method: Callable[Concatenate[Any, Any, GameContext, Arguments], Result],
         /,
@@ -651,11 +644,11 @@ class Room(Generic[View, Lobby, Live]):
         return events
 
 
-class EventIterator(Generic[_Event]):
+class EventIterator[Event]:
     """The iterator that `Room.events` returns. Unlike an async generator, it can be abandoned safely."""
 
     def __init__(
-        self, take: Callable[[], list[_Event]], is_closed: Callable[[], bool], link: Link, unread: deque[_Event]
+        self, take: Callable[[], list[Event]], is_closed: Callable[[], bool], link: Link, unread: deque[Event]
     ) -> None:
         self._is_closed = is_closed
         self._take = take
@@ -665,7 +658,7 @@ class EventIterator(Generic[_Event]):
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> _Event:
+    async def __anext__(self) -> Event:
         while not self._unread:
             change = self._link.notifier.next_change()
             is_closed = self._is_closed()

@@ -206,7 +206,7 @@ class Coordinator:
             return
         try:
             await self._order(Order(_new_order_id(), True, is_removal=True))
-        except (failover.NotHost, failover.Refused):
+        except failover.NotHost, failover.Refused:
             return  # the host has failed or changed, or runs an earlier release; that must not block its removal
         while self.member.status().host == member and (report := self.report_of(member)) is not None:
             if report.state == STOPPED:

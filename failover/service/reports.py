@@ -86,7 +86,7 @@ def decode(data: bytes) -> Message | None:
         types = _FIELD_TYPES[kind]
         known = {name: fields[name] for name in types if name in fields}
         return _KINDS[kind](**known) if all(isinstance(known[name], types[name]) for name in known) else None
-    except (cbor2.CBORError, LookupError, TypeError, ValueError):
+    except cbor2.CBORError, LookupError, TypeError, ValueError:
         return None
 
 

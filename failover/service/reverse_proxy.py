@@ -47,7 +47,7 @@ async def relay(member: MemberAddress, request: Request, path: str) -> Response 
     try:
         with trio.fail_after(CONNECT_TIMEOUT_S):
             tcp = await trio.open_tcp_stream(member.host, member.port)
-    except (OSError, trio.TooSlowError):
+    except OSError, trio.TooSlowError:
         raise HttpError(502, "cannot connect to the member's HTTP server") from None
     stream: trio.abc.Stream = tcp
     if member.tls is not None:

@@ -89,7 +89,7 @@ def accept_websocket(request: Request) -> tuple[WSConnection, bytes]:
     try:
         socket.initiate_upgrade_connection(list(request.headers.items()), request.path)
         return socket, socket.send(AcceptConnection())
-    except (ProtocolError, h11.ProtocolError, ValueError):
+    except ProtocolError, h11.ProtocolError, ValueError:
         raise HttpError(426, "this path requires a WebSocket connection", ("upgrade", "websocket")) from None
 
 

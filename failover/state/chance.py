@@ -12,9 +12,6 @@ from __future__ import annotations
 
 from collections.abc import MutableSequence, Sequence
 from hashlib import blake2b
-from typing import TypeVar
-
-_T = TypeVar("_T")
 
 
 class DeterministicRandom:
@@ -54,19 +51,19 @@ class DeterministicRandom:
             pass
         return low + bits % count
 
-    def choice(self, items: Sequence[_T]) -> _T:
+    def choice[T](self, items: Sequence[T]) -> T:
         """Return a random element of `items`. Raises IndexError if it is empty."""
         if not items:
             raise IndexError("cannot choose from an empty sequence")
         return items[self.randint(0, len(items) - 1)]
 
-    def shuffle(self, items: MutableSequence[_T]) -> None:
+    def shuffle[T](self, items: MutableSequence[T]) -> None:
         """Shuffle `items` in place."""
         for last in range(len(items) - 1, 0, -1):
             other = self.randint(0, last)
             items[last], items[other] = items[other], items[last]
 
-    def sample(self, items: Sequence[_T], count: int) -> list[_T]:
+    def sample[T](self, items: Sequence[T], count: int) -> list[T]:
         """Return `count` random elements of `items`, chosen without replacement.
 
         Raises ValueError if `count` is negative or greater than the number of items.

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import TypeVar
 
 from failover.ids import ClusterId, Generation, MemberId, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
@@ -56,9 +55,6 @@ That field lists the members that were left behind when another member called `c
 """
 
 ADMITTED, DONE = b"admitted", b"done"
-
-_K = TypeVar("_K", bound=Hashable)
-_V = TypeVar("_V")
 
 
 @immutable
@@ -226,7 +222,7 @@ class ClusterInfo:
         return replace(self, members=members, invites=invites, former=former), ADMITTED
 
 
-def _without(table: Mapping[_K, _V], gone: _K) -> dict[_K, _V]:
+def _without[K: Hashable, V](table: Mapping[K, V], gone: K) -> dict[K, V]:
     return {key: value for key, value in table.items() if key != gone}
 
 

@@ -7,22 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from dataclasses import field
-from typing import TYPE_CHECKING, Protocol, TypeVar
+from typing import Protocol
 
 from failover.ids import Epoch, LogIndex, MemberId, immutable
 from failover.state.chance import DeterministicRandom
 from failover.state.log_records import VERSION_MAX
-
-if TYPE_CHECKING:
-    from typing_extensions import TypeVar as TypeVarWithDefault
-
-    View = TypeVarWithDefault("View", covariant=True, default=object)  # noqa: PLC0105  # the name is public
-else:
-    View = TypeVar("View", covariant=True)  # noqa: PLC0105
-"""The type of the value that `StateMachine.view` returns, which is also the type of `Member.state`.
-
-Without a type argument, `Member` means `Member[object]`.
-"""
 
 
 @immutable
@@ -57,7 +46,7 @@ class Context:
         return self._random
 
 
-class StateMachine(Protocol[View]):
+class StateMachine[View = object](Protocol):
     """The application's replicated state and the rules that change it.
 
     Every member has its own instance, and all instances must stay identical. The constructor must therefore be
@@ -65,6 +54,7 @@ class StateMachine(Protocol[View]):
     differs between computers.
 
     The library calls all methods from the member's thread. Other threads read only the value that `view` returns.
+    The type argument is the type of that value, and of `Member.state`. It defaults to `object`.
 
     If a method raises an exception, the member stops with `MachineFailed`, which names the method and the log
     index. Every member applies the same commands, so one bad command can stop all members. Report an invalid

@@ -89,7 +89,7 @@ def file_system_name(path: Path) -> str:
             # If two mounts share a mount point, the later mount hides the earlier one.
             if depth >= best and real.is_relative_to(mounted.mountpoint):
                 best, name = depth, mounted.fstype.lower()
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return ""
     return name
 

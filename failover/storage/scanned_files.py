@@ -9,15 +9,12 @@ from __future__ import annotations
 import sys
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-_T = TypeVar("_T")
 
 RETRY_TIMEOUT_S = 2.0
 RETRY_DELAY_S = 0.02
 
 
-def retry_if_locked(action: Callable[[], _T]) -> _T:
+def retry_if_locked[T](action: Callable[[], T]) -> T:
     """Call `action`. On Windows, retry on PermissionError for up to `RETRY_TIMEOUT_S`."""
     until = time.monotonic() + RETRY_TIMEOUT_S
     while True:

@@ -17,7 +17,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import chain
 from pathlib import Path
-from typing import TypeVar
 from zlib import crc32
 
 from failover.errors import Closed, StorageCopied, StorageFailed
@@ -64,7 +63,6 @@ the main thread. Inserting many rows per statement avoids most of those waits. T
 the limit of 999 parameters in old SQLite versions.
 """
 _SYNC_NORMAL = 1
-_T = TypeVar("_T")
 
 
 class SqliteStorage:
@@ -323,7 +321,7 @@ class SqliteStorage:
         row = (name, records.seal(record, name))
         self._connection().execute("INSERT OR REPLACE INTO record VALUES (?, ?)", row)
 
-    def _read(self, name: str, unpack_untrusted: Callable[[bytes], _T]) -> _T | None:
+    def _read[T](self, name: str, unpack_untrusted: Callable[[bytes], T]) -> T | None:
         return read_record(self._connection(), self.path, name, unpack_untrusted)
 
     # --- snapshots ---------------------------------------------------------------------------------------

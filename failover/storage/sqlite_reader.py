@@ -7,7 +7,6 @@ import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TypeVar
 from zlib import crc32
 
 from failover.errors import MalformedBytes
@@ -19,7 +18,6 @@ from failover.storage.log_range import LogRange
 from failover.storage.sqlite_file import corrupt, translate_errors
 
 _RECORD_NAMES = {"identity", "hard_state", "incarnation", "snapshot", "log_first", "place"}
-_T = TypeVar("_T")
 
 
 @contextmanager
@@ -31,9 +29,9 @@ def _report_corruption(path: Path) -> Iterator[None]:
             raise corrupt(path, f"the file is damaged ({error})") from error
 
 
-def read_record(
-    connection: sqlite3.Connection, path: Path, name: str, unpack_untrusted: Callable[[bytes], _T]
-) -> _T | None:
+def read_record[T](
+    connection: sqlite3.Connection, path: Path, name: str, unpack_untrusted: Callable[[bytes], T]
+) -> T | None:
     """Verify and decode the record called `name`, or return None if it does not exist."""
     with _report_corruption(path):
         row = connection.execute("SELECT sealed FROM record WHERE name = ?", (name,)).fetchone()

@@ -9,10 +9,10 @@ from __future__ import annotations
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
-from typing import Any, Generic
+from typing import Any
 
 from failover.state.application import max_members_of
-from failover.state.state_machine import Context, StateMachine, View
+from failover.state.state_machine import Context, StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.determinism.check import DETERMINISM_HINT
 
@@ -23,7 +23,7 @@ DEPTH_MAX = 8
 PLAIN = (type(None), bool, int, float, str, bytes)
 
 
-class Checked(Generic[View]):
+class Checked[View = object]:
     """Wraps a state machine and checks its determinism while the application runs.
 
     Each command is applied to two copies of the state machine, and their replies and digests are compared. One

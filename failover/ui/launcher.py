@@ -8,7 +8,7 @@ import time
 from concurrent.futures import Future, InvalidStateError
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from failover import ListedGame, UsageError
 from failover.hosting import Hosting, list_games, saved_games, share_hosting
@@ -17,9 +17,6 @@ from failover.rooms.saved import rooms_folder
 
 SEARCH_RETRY_S = 1.0
 
-View = TypeVar("View")
-Lobby = TypeVar("Lobby")
-Live = TypeVar("Live")
 OpenGame = Room[Any, Any, Any] | Hosting
 Target = str | SavedRoom | None
 """A code or a ticket, a saved game, or None for a new game."""
@@ -81,7 +78,7 @@ class Launcher:
         """Return the name that the player last used in any game, or ""."""
         try:
             text = _name_file().read_text(encoding="utf-8-sig")
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return ""
         return re.sub(r"[\x00-\x1f]", "", text).strip()  # a power cut can leave a file of zeros
 

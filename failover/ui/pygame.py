@@ -18,7 +18,7 @@ import pygame
 from failover import UsageError
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, is_tryout
-from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
+from failover.ui.launcher import Launcher, OpenGame
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
@@ -52,7 +52,7 @@ _INPUT_EVENTS = (
 @overload
 def start_screen(game: str, *, title: str = "", theme: Theme = ..., **options: Any) -> Hosting: ...
 @overload
-def start_screen(
+def start_screen[View, Lobby, Live](
     game: type[GameTypes[View, Lobby, Live]], *, title: str = "", theme: Theme = ..., **options: Any
 ) -> Room[View, Lobby, Live]: ...
 def start_screen(

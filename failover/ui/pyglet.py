@@ -17,7 +17,7 @@ from pyglet.window import key as keys
 
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, is_tryout
-from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View
+from failover.ui.launcher import Launcher, OpenGame
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
@@ -43,7 +43,7 @@ def start_screen(
     game: str, *, window: Window | None = None, title: str = "", theme: Theme = ..., **options: Any
 ) -> Hosting: ...
 @overload
-def start_screen(
+def start_screen[View, Lobby, Live](
     game: type[GameTypes[View, Lobby, Live]],
     *,
     window: Window | None = None,

@@ -19,7 +19,7 @@ from failover.hosting import Hosting
 from failover.logs import lacks_notice
 from failover.rooms import GameTypes, Reply, Room, SavedRoom, is_tryout
 from failover.rooms.codes import is_ticket
-from failover.ui.launcher import Launcher, Live, Lobby, OpenGame, View, room_of
+from failover.ui.launcher import Launcher, OpenGame, room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.shared_input import SharedInput
 from failover.ui.start_model import StartModel
@@ -36,7 +36,7 @@ INTERRUPTED_READ_S = 0.3
 @overload
 def start_screen(game: str, *, title: str = "", **options: Any) -> Hosting: ...
 @overload
-def start_screen(
+def start_screen[View, Lobby, Live](
     game: type[GameTypes[View, Lobby, Live]], *, title: str = "", **options: Any
 ) -> Room[View, Lobby, Live]: ...
 def start_screen(game: type[Any] | str, *, title: str = "", **options: Any) -> OpenGame:
@@ -58,7 +58,7 @@ def start_screen(game: type[Any] | str, *, title: str = "", **options: Any) -> O
         _ask_for_name(model)
         while (opened := _ask_for_game(model)) is None:
             _write(model.error or "Canceled.")
-    except (KeyboardInterrupt, EOFError):
+    except KeyboardInterrupt, EOFError:
         _write("")
         raise SystemExit from None
     return opened

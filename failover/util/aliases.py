@@ -5,12 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from operator import attrgetter
-from typing import Any, TypeVar
-
-_Class = TypeVar("_Class", bound=type[Any])
+from typing import Any
 
 
-def renamed_fields(**new_names: str) -> Callable[[_Class], _Class]:
+def renamed_fields[Class: type[Any]](**new_names: str) -> Callable[[Class], Class]:
     """Return a decorator that gives a dataclass an alias for each `old="new"` pair. Put it above `@dataclass`.
 
     An old name works as an attribute, as a keyword of the constructor, and in `dataclasses.replace`.
@@ -19,7 +17,7 @@ def renamed_fields(**new_names: str) -> Callable[[_Class], _Class]:
     def alias(new: str) -> property:
         return property(attrgetter(new), lambda self, value: setattr(self, new, value))
 
-    def decorate(cls: _Class) -> _Class:
+    def decorate(cls: Class) -> Class:
         init = cls.__init__
 
         @wraps(init)

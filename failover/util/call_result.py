@@ -6,18 +6,16 @@ import sys
 import threading
 from collections.abc import Generator
 from concurrent.futures import Future
-from typing import Any, TypeVar
-
-_T = TypeVar("_T")
+from typing import Any
 
 
-class CallResult(Future[_T]):
+class CallResult[T](Future[T]):
     """The pending result of a call to a member that runs in another thread.
 
     Use `future.result(timeout)` in a plain thread, or `await future` in asyncio.
     """
 
-    def result(self, timeout: float | None = None) -> _T:
+    def result(self, timeout: float | None = None) -> T:
         """Block until the call has finished, and return its result."""
         return super().result(_lock_timeout(timeout))
 
@@ -25,7 +23,7 @@ class CallResult(Future[_T]):
         """Block until the call has finished, and return its error, if any."""
         return super().exception(_lock_timeout(timeout))
 
-    def __await__(self) -> Generator[Any, None, _T]:
+    def __await__(self) -> Generator[Any, None, T]:
         import asyncio  # noqa: PLC0415  # the import takes 0.2 s, and most programs do not need it
 
         return asyncio.wrap_future(self).__await__()

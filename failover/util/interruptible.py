@@ -11,12 +11,10 @@ from __future__ import annotations
 import sys
 import threading
 from collections.abc import Callable
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 
-def call(function: Callable[..., T], *args: Any, **options: Any) -> T:
+def call[T](function: Callable[..., T], *args: Any, **options: Any) -> T:
     """Call a function of cbor2, and raise any `KeyboardInterrupt` or `SystemExit` that it has hidden."""
     if threading.get_ident() != threading.main_thread().ident:  # signal handlers run only in the main thread
         return function(*args, **options)

@@ -7,7 +7,6 @@ import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import wait
 from contextlib import suppress
-from typing import Generic, TypeVar
 
 import trio
 
@@ -15,13 +14,11 @@ from failover.errors import Closed
 from failover.util.call_result import CallResult
 from failover.util.process_timing import switch_threads_quickly
 
-_T = TypeVar("_T")
-
 CTRL_C_POLL_S = 0.1
 """On Windows, the interval in seconds between checks for Ctrl+C while waiting for a thread to open."""
 
 
-class LoopThread(Generic[_T]):
+class LoopThread[T]:
     """A daemon thread that runs `await main(on_open)` until it returns or is canceled.
 
     `main` opens something, passes it to `on_open`, and keeps it open. Any thread may call this class's methods.
@@ -30,9 +27,9 @@ class LoopThread(Generic[_T]):
         what: The name of the thing that `main` opens, for the thread's name and for error messages.
     """
 
-    def __init__(self, what: str, main: Callable[[Callable[[_T], None]], Awaitable[None]]) -> None:
+    def __init__(self, what: str, main: Callable[[Callable[[T], None]], Awaitable[None]]) -> None:
         self._what, self._main = what, main
-        self.opened: CallResult[_T] = CallResult()
+        self.opened: CallResult[T] = CallResult()
         """Receives the argument of `on_open`, or the error that ended `main` before that call."""
         self.ended: CallResult[None] = CallResult()
         """Completes when the event loop has ended, or when the thread is canceled without having been started."""
@@ -51,7 +48,7 @@ class LoopThread(Generic[_T]):
             if not self._is_canceled:
                 self._thread.start()
 
-    def wait_until_open(self) -> _T:
+    def wait_until_open(self) -> T:
         """Block until `opened` completes, and return its result.
 
         On Windows, Ctrl+C cannot interrupt a wait on a lock (CPython: Python/thread_nt.h), so this polls with a

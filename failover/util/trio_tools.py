@@ -13,14 +13,12 @@ from __future__ import annotations
 import inspect
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
-_T = TypeVar("_T")
 
-
-def ki_protected(marked: _T) -> _T:
+def ki_protected[T](marked: T) -> T:
     """Protect a function, or all methods and properties of a class, from KeyboardInterrupt.
 
     The protection adds no overhead to calls.

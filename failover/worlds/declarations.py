@@ -5,11 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from types import ModuleType
-from typing import Any, TypeVar
+from typing import Any
 
 from failover import UsageError
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -63,7 +61,7 @@ class Static:
 Declaration = TypeAdapter | Transient | Transients | Stored | RoomClock | Static
 
 
-def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
+def adapter[T](cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any], T]) -> object:
     """Return an entry for `Game.state_types` that stores the instances of a class in another form.
 
     For example: `adapter(chess.Board, dump=chess.Board.fen, load=chess.Board)`. A subclass needs its own adapter.
@@ -78,7 +76,7 @@ def adapter(cls: type[T], /, *, dump: Callable[[T], object], load: Callable[[Any
     return TypeAdapter(cls, dump, load)
 
 
-def transient(
+def transient[T](
     owner: type[T] | ModuleType, name: str, /, *others: str, rebuild: Callable[[T], object] | None = None
 ) -> object:
     """Return an entry for `Game.state_types` that leaves an attribute out of the state, such as a sprite's image.

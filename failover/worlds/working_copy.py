@@ -6,7 +6,7 @@ import dataclasses
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from failover import UsageError
 from failover.worlds.annotated.shapes import Mismatch
@@ -22,8 +22,6 @@ from failover.worlds.observer import Observer
 from failover.worlds.static.cache import StaticCache
 from failover.worlds.static.writer import StaticSection
 
-T = TypeVar("T")
-
 
 class WorkingCopy(Protocol):
     """Runs the game's code as a transaction: a call either returns new bytes, or raises and has no effect.
@@ -36,7 +34,7 @@ class WorkingCopy(Protocol):
     def create(self, setup: Callable[[], object]) -> bytes:
         """Call a function that returns a new state, and encode that."""
 
-    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+    def edit[T](self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
         """Call a function that changes the state in place. Return the encoded world and the function's result.
 
         Args:
@@ -72,7 +70,7 @@ class _AnnotatedCopy:
             )
         return self._codec.capture(World(state))
 
-    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+    def edit[T](self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
         world = self._take(saved)
         result = change(world.state)
         return self._codec.capture(world), result
@@ -126,7 +124,7 @@ class _GraphCopy:
         self._continue_with_copy(written.data, written)  # `setup` may have put global lists in the state
         return written.data
 
-    def edit(self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
+    def edit[T](self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
         codec = self._codec
         before = self._take(saved)
         world = before.world

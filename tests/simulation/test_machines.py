@@ -41,7 +41,7 @@ class Bank:
 
             try:
                 number = await board.update(pay, timeout=5.0)
-            except (failover.OutcomeUnknown, failover.NotHost):
+            except failover.OutcomeUnknown, failover.NotHost:
                 continue
             self.known.add((number, token))
             assert board[f"payment {number}"] == token, "a member must read its own writes"
@@ -91,7 +91,7 @@ class Office:
             await trio.sleep(dice.uniform(0.1, 0.5))
             try:
                 self.put.add(await queue.put(dice.choice("ab"), dice.randrange(1_000), timeout=5.0))
-            except (failover.OutcomeUnknown, failover.NotHost):
+            except failover.OutcomeUnknown, failover.NotHost:
                 continue
 
     async def _work(self, queue, dice):
@@ -104,7 +104,7 @@ class Office:
                 self.asked.add(item.number)
                 try:
                     await item.done()
-                except (NotHeld, failover.OutcomeUnknown, failover.NotHost):
+                except NotHeld, failover.OutcomeUnknown, failover.NotHost:
                     continue
                 self.done.add((item.number, attempt))
 

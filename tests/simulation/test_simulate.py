@@ -206,7 +206,7 @@ class Evening:
             order = encode_order(Order(command, 0, self._serial))
             try:
                 reply = await member.request(order)
-            except (failover.OutcomeUnknown, failover.NotHost, failover.Refused):
+            except failover.OutcomeUnknown, failover.NotHost, failover.Refused:
                 continue
             if isinstance(decode_reply_untrusted(reply), Accepted):
                 self.accepted[order] += 1

@@ -80,7 +80,7 @@ class MockLogind:
         while True:
             try:
                 call = self._connection.receive()
-            except (ReceiveStopped, ConnectionError):
+            except ReceiveStopped, ConnectionError:
                 return
             if call.header.fields.get(HeaderFields.member) != "Inhibit":
                 continue

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 import trio
 
-T = TypeVar("T")
 Description = str | Callable[[], str]
 
 DEADLINE_S = 60.0
@@ -26,7 +24,7 @@ class TimedOut(AssertionError):
     """A condition did not become true within its limit."""
 
 
-def wait_for(condition: Callable[[], T], what: Description = "the condition", seconds: float = DEADLINE_S) -> T:
+def wait_for[T](condition: Callable[[], T], what: Description = "the condition", seconds: float = DEADLINE_S) -> T:
     """Poll `condition` until it returns a true value, and return that value. Raises TimedOut after `seconds`.
 
     `what` describes the condition in the failure message. Pass a function to include the state at that point.
@@ -37,7 +35,7 @@ def wait_for(condition: Callable[[], T], what: Description = "the condition", se
     return value
 
 
-async def until(
+async def until[T](
     condition: Callable[[], T], seconds: float | None = None, *, what: Description = "the condition"
 ) -> T:
     """Like `wait_for`, but on trio's clock, which may be virtual."""

@@ -1,7 +1,4 @@
-"""Run the storage tests and the showcase on the newest Python and SQLite that conda-forge offers.
-
-Debian's SQLite is years older than the one that Python ships on Windows and macOS, and behaves differently.
-"""
+"""Run the storage tests and the showcase on the newest Python and SQLite that conda-forge offers."""
 
 from __future__ import annotations
 
@@ -31,7 +28,7 @@ VERSIONS = "import platform, sqlite3; print('Python', platform.python_version(),
 def main() -> int:
     """Create the environment, install the project and test it; return the status of the first failure, or 0."""
     parser = argparse.ArgumentParser(prog="python -m tests.tools.newest", description=__doc__)
-    parser.add_argument("--python", metavar="VERSION", help="use this Python version, for example 3.12")
+    parser.add_argument("--python", metavar="VERSION", help="use this Python version, for example 3.15")
     parser.add_argument("--quick", action="store_true", help="run all quick tests, not only those of storage")
     parser.add_argument("--unlocked", action="store_true", help="use the newest dependencies, not the locked ones")
     add_only_option(parser)

@@ -1,7 +1,7 @@
-"""`python -m tests.tools.toolkits` plays through the ready-made screens with plain pygame and with arcade.
+"""`python -m tests.tools.toolkits` plays through the ready-made screens with arcade.
 
-pygame conflicts with the tests' pygame-ce, and arcade with their pymunk, so the two get an environment of
-their own. The tests cannot install them, because they have no network.
+arcade needs an older pymunk than the tests, which pip builds with a C compiler, so it gets an environment of its
+own. The tests cannot install it, because they have no network.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def main() -> int:
         python = Path(folder, "bin", "python")
         subprocess.run([sys.executable, "-m", "venv", folder], check=True)
         unlocked = {name: value for name, value in os.environ.items() if not name.endswith("_CONSTRAINT")}
-        subprocess.run([python, "-m", "pip", "install", "-q", "pygame", "arcade"], env=unlocked, check=True)
+        subprocess.run([python, "-m", "pip", "install", "-q", "arcade>=3"], env=unlocked, check=True)
         (site,) = Path(folder).glob("lib/*/site-packages")
         (site / "inherited.pth").write_text(sysconfig.get_path("purelib"))  # for the library's dependencies
         command = [sys.executable, "-m", "pytest", "tests/system/network/test_screens.py"]

@@ -93,7 +93,7 @@ class Saved:
             # Pass bytes rather than a string, so that `json.loads` also accepts UTF-16 and files with a byte order
             # mark.
             return json.loads((self.folder / name).read_bytes())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def write(self, name: str, content: object) -> None:
@@ -142,7 +142,7 @@ class Saved:
                 game = SavedGame(folder, name, stage, float(each["at"]), each.get("solo") is True, people)
                 if has_game(Path(game.folder)):
                     found.append(game)
-            except (TypeError, KeyError, ValueError, AttributeError):
+            except TypeError, KeyError, ValueError, AttributeError:
                 continue
         return sorted(found, key=lambda game: (not game.is_running, -game.at))[:GAMES_MAX]
 

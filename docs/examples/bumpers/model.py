@@ -34,7 +34,7 @@ class Disc:
                 self.velocity[axis] *= -1
             self.position[axis] = inside
 
-    def collide(self, other: "Disc") -> None:
+    def collide(self, other: Disc) -> None:
         offset = other.position - self.position
         overlap = self.radius + other.radius - offset.length()
         if overlap <= 0 or offset.length() == 0:

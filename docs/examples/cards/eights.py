@@ -19,7 +19,7 @@ class Card:
     rank: int
     suit: str
 
-    def fits(self, top: "Card") -> bool:
+    def fits(self, top: Card) -> bool:
         return self.rank in (8, top.rank) or self.suit == top.suit
 
 

@@ -4,7 +4,7 @@
 #   docker run -d --restart always --network host failover-relay
 #
 # The relay must see the players' real addresses. A published port may hide them behind Docker's proxy.
-FROM python:3.13-slim
+FROM python:3.15-slim
 COPY pyproject.toml README.md LICENSE /source/
 COPY failover /source/failover
 COPY demo_game /source/demo_game

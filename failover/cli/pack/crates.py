@@ -79,7 +79,7 @@ def _from_sboms(distribution: metadata.Distribution) -> Iterator[Crate]:
             continue
         try:
             components = json.loads(file.read_binary()).get("components", ())
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue  # the crates are then reported as missing
         for component in components:
             url, version = component.get("purl", ""), component.get("version", "")

@@ -124,7 +124,7 @@ def parse_untrusted(body: bytes) -> Packet:
             return Hello(*_HELLO.unpack(body)[1:])
         if body[0] == _TYPE_END:
             return End(_END.unpack(body)[1])
-    except (IndexError, struct.error):
+    except IndexError, struct.error:
         raise MalformedBytes("a tunnel's packet has the wrong size or an unknown frame") from None
     raise MalformedBytes(f"a tunnel's packet has the unknown type {body[0]}")
 

@@ -43,7 +43,7 @@ def own_ports() -> set[int] | None:
         # Wine reports process 0 for a socket that has transferred no data, and a TCP listener never transfers any.
         listeners = [each for each in psutil.net_connections() if not each.raddr and each.pid in (0, os.getpid())]
         return {each.laddr.port for each in listeners if each.laddr}
-    except (OSError, RuntimeError, psutil.Error):  # Windows can fail while the table changes
+    except OSError, RuntimeError, psutil.Error:  # Windows can fail while the table changes
         return None
 
 
@@ -76,7 +76,7 @@ def _scan(port: int) -> Iterator[Mistake]:
     try:
         script = psutil.Process()
         children = [] if port in (own_ports() or ()) else script.children(recursive=True)
-    except (OSError, psutil.Error):
+    except OSError, psutil.Error:
         return
     for address in _listening_addresses(script, port):
         if address.port != port:
@@ -95,7 +95,7 @@ def _listening_addresses(process: psutil.Process, port: int) -> list[Any]:
     """A UDP socket that only sends looks like a listener, except for its port."""
     try:
         connections = process.net_connections()
-    except (OSError, RuntimeError, psutil.Error):
+    except OSError, RuntimeError, psutil.Error:
         return []
     addresses: list[Any] = []
     for each in connections:

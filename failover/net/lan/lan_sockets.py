@@ -135,7 +135,7 @@ class UdpLanSockets:
             for _ in range(16):  # each failed call clears one pending error from the socket
                 try:
                     data, name = each.recvfrom(DATAGRAM_READ_SIZE)
-                except (BlockingIOError, InterruptedError):
+                except BlockingIOError, InterruptedError:
                     break
                 except OSError as error:
                     self.counters[f"socket: receive {errno.errorcode.get(error.errno or 0, 'other')}"] += 1

@@ -156,7 +156,7 @@ def split_listing_untrusted(body: bytes) -> tuple[str, str]:
     try:
         code, title = body[:_CODE_SIZE].decode("ascii"), rest[:size].decode()
         is_code = short_code_text.parse(code) == code
-    except (UnicodeDecodeError, BadTicket):
+    except UnicodeDecodeError, BadTicket:
         raise MalformedBytes("listed: not readable") from None
     if not is_code or size > TITLE_SIZE_MAX or any(rest[size:]):
         raise MalformedBytes("listed: not readable")
@@ -189,7 +189,7 @@ def open_untrusted(key: bytes, nonce: bytes, sealed: bytes) -> str:
         plain = ChaCha20Poly1305(_ticket_key(key, nonce)).decrypt(bytes(12), sealed, nonce)
         size = int.from_bytes(plain[:2], "little")
         return plain[2 : 2 + size].decode()
-    except (InvalidTag, UnicodeDecodeError):
+    except InvalidTag, UnicodeDecodeError:
         raise MalformedBytes("not authentic") from None
 
 
@@ -210,6 +210,6 @@ def finish_untrusted(side: SPAKE2_A | SPAKE2_B, letter: bytes, element: bytes) -
 
     try:
         key: bytes = side.finish(letter + element)
-    except (SPAKEError, NotOnCurve, ValueError, AssertionError):
+    except SPAKEError, NotOnCurve, ValueError, AssertionError:
         raise MalformedBytes("no element, or our own") from None
     return key

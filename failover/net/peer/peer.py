@@ -45,9 +45,6 @@ OUTAGE_S = 0.15
 """A reply that takes longer than this may mark the end of an outage."""
 INFINITE = float("inf")
 
-# These roles are compared for every datagram. They have aliases because `PeerRole.MEMBER` is a slow lookup in
-# Python 3.11.
-_MEMBER, _JOINER = PeerRole.MEMBER, PeerRole.JOINER
 _ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
 _BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
 
@@ -169,7 +166,7 @@ class Peer:
         If no reply arrives, the timers trigger a PING and later a new handshake. They are not started for a
         joiner, because a joiner reconnects by itself.
         """
-        if self._unanswered_since == INFINITE and self.role is not _JOINER:
+        if self._unanswered_since == INFINITE and self.role is not PeerRole.JOINER:
             self._unanswered_since = now
             self._probe_at = now + self._probe_every_s
             self._wake_at(self._probe_at)
@@ -292,7 +289,7 @@ class Peer:
             self.adopt(channel, source, now, len(datagram), is_proved=source == channel.address)
         # Nearly every datagram holds a single message from a member, so that case bypasses the frame parser.
         body = frames.sole_message(content)
-        if body is not None and self.role is _MEMBER and not self.is_foreign:
+        if body is not None and self.role is PeerRole.MEMBER and not self.is_foreign:
             self._on_message(body)
         else:
             self._on_frames(content, source, now)
@@ -305,7 +302,7 @@ class Peer:
             return
         if unknown is not None:
             self._report_unreadable("data: unknown frame", unknown)
-        if self.role is _MEMBER and not self.is_foreign and _BATCH_FRAMES.issuperset(map(type, found)):
+        if self.role is PeerRole.MEMBER and not self.is_foreign and _BATCH_FRAMES.issuperset(map(type, found)):
             self._on_transfer_frames(found, now)  # under load, nearly all datagrams take this fast path
             return
         if len(found) > 1:
@@ -333,7 +330,7 @@ class Peer:
         match frame:
             case frames.Message(body) if self._exchanges_messages:
                 self._on_message(body)
-            case frames.Unreliable() if self.role is _MEMBER and not self.is_foreign:
+            case frames.Unreliable() if self.role is PeerRole.MEMBER and not self.is_foreign:
                 self.context.unreliable.received(self.member, frame)
             case frames.Ping(token):
                 self.paths.on_ping(token, source, now)
@@ -345,7 +342,7 @@ class Peer:
                 self.context.counters["generation: frame not allowed"] += 1
             case _ if self.role is PeerRole.DEPARTED:
                 self.context.counters["departed: frame not allowed"] += 1
-            case _ if self.role is not _MEMBER:
+            case _ if self.role is not PeerRole.MEMBER:
                 self.context.counters["guest: frame not allowed"] += 1
             case frames.Relay():
                 self.context.relayer.on_relay(self, frame, source, now)

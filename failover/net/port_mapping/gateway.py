@@ -17,7 +17,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Address
 from pathlib import Path
-from typing import TypeVar
 
 import h11
 import trio
@@ -25,8 +24,6 @@ import trio
 from failover.errors import MalformedBytes
 from failover.net.addresses import Address
 from failover.net.port_mapping.protocol import MappingFailed, NoResponse, NotSupported
-
-_T = TypeVar("_T")
 
 UDP_TIMEOUTS_S = (0.25, 0.5, 1.0)
 """How long to wait for a reply after each transmission of a request.
@@ -48,7 +45,7 @@ class Gateway:
     ip: str
     local_ip: str
 
-    async def ask(self, requests: Sequence[tuple[bytes, Address]], parse: Callable[[bytes], _T]) -> _T:
+    async def ask[T](self, requests: Sequence[tuple[bytes, Address]], parse: Callable[[bytes], T]) -> T:
         """Send the datagrams, with retransmissions, and return the first reply that `parse` accepts.
 
         Datagrams from other senders than the gateway are ignored, and so are those for which `parse` raises
@@ -67,7 +64,7 @@ class Gateway:
             "enable UPnP in the router's settings",
         )
 
-    async def _receive(self, udp: trio.socket.SocketType, parse: Callable[[bytes], _T]) -> _T:
+    async def _receive[T](self, udp: trio.socket.SocketType, parse: Callable[[bytes], T]) -> T:
         while True:
             # Windows reports an ICMP "port unreachable" message as a connection reset on the next receive.
             with suppress(MalformedBytes, ConnectionResetError):

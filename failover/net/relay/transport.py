@@ -14,8 +14,6 @@ import sys
 from failover.net.addresses import Address
 from failover.net.sockets import DATAGRAM_READ_SIZE, UdpTransport
 
-_IP_PKTINFO = 8
-"""The `socket` module has this constant only since Python 3.12."""
 _CONTROL_SIZE = 64
 _ANY_INTERFACE = bytes(4)
 
@@ -38,7 +36,7 @@ class _PacketInfoTransport(UdpTransport):
         if self._is_ipv6:  # on a dual-stack socket, this option also covers IPv4
             self._socket.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_RECVPKTINFO, 1)
         else:
-            self._socket.setsockopt(socket.IPPROTO_IP, _IP_PKTINFO, 1)
+            self._socket.setsockopt(socket.IPPROTO_IP, socket.IP_PKTINFO, 1)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         try:

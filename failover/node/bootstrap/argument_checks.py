@@ -155,7 +155,7 @@ def _check_admission_rules(machine: StateMachine) -> None:
 def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str, *arguments: object) -> None:
     try:
         signature = inspect.signature(function)
-    except (TypeError, ValueError):  # some functions that are written in C have no signature
+    except TypeError, ValueError:  # some functions that are written in C have no signature
         return
     try:
         signature.bind(*arguments)

@@ -224,7 +224,7 @@ class BootstrapCipher:
         """
         try:
             content = self._cipher.decrypt(datagram[1 : 1 + NONCE_SIZE], datagram[1 + NONCE_SIZE :], None)
-        except (InvalidTag, ValueError):
+        except InvalidTag, ValueError:
             raise MalformedBytes("the datagram was not encrypted with this group's secret") from None
         return BOOTSTRAP_CODEC.decode_untrusted(content)
 

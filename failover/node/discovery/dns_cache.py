@@ -68,7 +68,7 @@ class DnsCache:
         with trio.move_on_after(RESOLVE_WITHIN_S):
             try:
                 ips = tuple(await self._resolve(name.host))
-            except (OSError, UnicodeError):  # Python raises UnicodeError for a name that it cannot encode
+            except OSError, UnicodeError:  # Python raises UnicodeError for a name that it cannot encode
                 ips = ()
         fit = [ip for ip in dict.fromkeys(ips) if is_usable_ip(ip, allow_loopback=self._allow_loopback)]
         found = tuple(Address(ip, name.port) for ip in fit[:ADDRESSES_PER_NAME_MAX])

@@ -56,7 +56,7 @@ async def resolve(name: RelayName, surroundings: Surroundings) -> tuple[Address,
     with trio.move_on_after(RESOLVE_WITHIN_S):
         try:
             ips = await surroundings.resolve(name.host.host)
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             ips = ()
     usable = sorted({ip for ip in ips if is_usable_ip(ip, allow_loopback=True)}, key=lambda ip: (":" in ip, ip))
     kept = [*usable[: ADDRESSES_MAX - 1], *usable[ADDRESSES_MAX - 1 :][-1:]]  # the last one is IPv6, if any is

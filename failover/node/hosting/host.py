@@ -8,7 +8,7 @@ calls fail immediately, even before the server function is cancelled.
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import Generic, Literal, cast
+from typing import Literal, cast
 
 import trio
 
@@ -17,14 +17,13 @@ from failover.ids import Epoch, LogIndex, MemberId
 from failover.node.membership.presence import MemberPresence, Presence
 from failover.node.requests.host_session import HostSession, Request
 from failover.node.requests.unreliable import Unreliable
-from failover.state.state_machine import View
 from failover.util.trio_tools import ki_protected
 
 _OVERLOADED = "too many commands are waiting for a quorum; nothing was appended"
 
 
 @ki_protected
-class Host(Generic[View]):
+class Host[View = object]:
     """The server function's handle to the cluster. It is valid until this member stops being the host."""
 
     def __init__(self, tenure: HostSession, me: MemberId, presence: Presence | None = None) -> None:

@@ -159,7 +159,7 @@ class ServerRunner:
         # Catch every exception, because this member must not remain the host without a running server function.
         except Exception as raised:
             error = raised
-        except (KeyboardInterrupt, SystemExit, BaseExceptionGroup):
+        except KeyboardInterrupt, SystemExit, BaseExceptionGroup:
             # Ctrl+C or sys.exit() occurred in the server function or one of its tasks. Cancel the application's
             # `async with` block, so that the member closes normally and hands over the host role.
             self._context.nursery.cancel_scope.cancel()

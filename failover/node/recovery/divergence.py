@@ -8,15 +8,12 @@ log entry that it refers to.
 from __future__ import annotations
 
 import logging
-from typing import TypeVar
 
 from failover.events import StateDiverged
 from failover.ids import LogIndex, MemberId
 from failover.messages import DigestReport
 from failover.node.runtime.context import NodeContext
 from failover.util.trio_tools import ki_protected
-
-_T = TypeVar("_T")
 
 log = logging.getLogger("failover")
 
@@ -96,7 +93,7 @@ class DivergenceCheck:
         self._digests.clear()
 
 
-def _keep(table: dict[LogIndex, _T], index: LogIndex, value: _T) -> None:
+def _keep[T](table: dict[LogIndex, T], index: LogIndex, value: T) -> None:
     """Add an item to the table. If the table then exceeds `DIGESTS_KEPT` items, drop the lowest index."""
     table[index] = value
     if len(table) > DIGESTS_KEPT:

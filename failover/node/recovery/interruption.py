@@ -21,7 +21,7 @@ from failover.events import (
     Stopped,
 )
 from failover.ids import Generation
-from failover.node.recovery.prompt import Choice, ChoiceName, Prompt, Result
+from failover.node.recovery.prompt import Choice, ChoiceName, Prompt
 
 LABELS: dict[ChoiceName, str] = {
     "wait": "Keep waiting",
@@ -167,14 +167,14 @@ class Interruption:
                 offers["rejoin"] += " You can then only see how that game ended."
         return offers
 
-    def prompt(self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:
+    def prompt[Result](self, on_choice: Callable[[Choice[Result]], Result]) -> Prompt[Result] | None:
         """Return what to show, or None. `Choice.choose` calls `on_choice`, which must check `allows` first."""
         if not self.is_paused and not self.split:
             return None
         choices = [Choice(name, LABELS[name], loss, self.episode, on_choice) for name, loss in self.offers.items()]
         return Prompt(self.text, tuple(choices), self.seconds_left, is_urgent=self.is_paused or not self.is_kept)
 
-    def allows(self, choice: Choice[Result]) -> bool:
+    def allows[Result](self, choice: Choice[Result]) -> bool:
         """Return whether a choice from an earlier prompt still works, and loses only what it showed."""
         return choice._episode == self.episode and self.offers.get(choice.name) == choice.loss
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Generic, Literal, TypeVar
+from typing import Literal
 
-Result = TypeVar("Result")
 ChoiceName = Literal["wait", "alone", "keep", "rejoin"]
 
 
 @dataclass(frozen=True)
-class Choice(Generic[Result]):
+class Choice[Result]:
     """One answer to a `Prompt`."""
 
     name: ChoiceName
@@ -35,7 +34,7 @@ class Choice(Generic[Result]):
 
 
 @dataclass(frozen=True)
-class Prompt(Generic[Result]):
+class Prompt[Result]:
     """Why the game is paused, split or closed, and what the player can do. In a terminal, print `str(prompt)`."""
 
     text: str

@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import IO, TypeVar, cast
+from typing import IO, cast
 
 import trio
 
@@ -74,7 +74,6 @@ COPY_KEPT_S = 60.0
 transfer can resume.
 """
 
-_T = TypeVar("_T")
 _Step = Callable[[SnapshotWriter], None]
 
 
@@ -446,12 +445,12 @@ class Snapshots:
             await self._on_disk(partial(writer.finish, meta, replaces_log=replaces_log))
             return True
 
-    async def _on_disk(self, job: Callable[[], _T]) -> _T:
+    async def _on_disk[T](self, job: Callable[[], T]) -> T:
         """Run a job on the disk writer and return its result. This never returns if the storage has failed."""
-        done, results = trio.Event(), list[_T]()
+        done, results = trio.Event(), list[T]()
 
         def take(result: object) -> None:
-            results.append(cast(_T, result))
+            results.append(cast(T, result))
             done.set()
 
         self._loop.engine.writer.run(job, take)

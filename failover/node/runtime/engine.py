@@ -23,7 +23,7 @@ import threading
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from failover.ids import Generation, LogIndex, MemberId, Term
 from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE
@@ -39,7 +39,6 @@ from failover.raft.effects import Effects, Write
 from failover.raft.messages import AppendEntries, InstallSnapshot, Message, PreVoteResponse
 from failover.raft.status import CoreView
 
-_T = TypeVar("_T")
 Messages = tuple[tuple[MemberId, Message], ...]
 
 RECEIVE_BATCH_SIZE = 64
@@ -142,7 +141,7 @@ class Engine:
 
     # --- access for other code ---
 
-    def with_core(self, function: Callable[[Core, float], _T]) -> _T:
+    def with_core[T](self, function: Callable[[Core, float], T]) -> T:
         """Call `function(core, now)` under the lock. The function must not block or call the application."""
         with self._lock:
             now = self._clock()
@@ -150,7 +149,7 @@ class Engine:
             self._publish(now)
             return result
 
-    def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
+    def with_peers[T](self, function: Callable[[Peers, float], T]) -> T:
         """Call `function(peers, now)` under the lock. The function must not block or call the application."""
         with self._lock:
             result = function(self._peers, self._clock())
@@ -444,7 +443,7 @@ class Engine:
             self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS, label)
 
 
-def _drain(items: list[_T]) -> list[_T]:
+def _drain[T](items: list[T]) -> list[T]:
     taken = items.copy()
     items.clear()
     return taken

@@ -96,7 +96,7 @@ def sample_system() -> Computer:
     """Sample the CPU times and the battery. Values that the system does not provide are zero or None."""
     try:
         times: Any = psutil.cpu_times()
-    except (OSError, psutil.Error):  # a sandbox may hide the CPU times
+    except OSError, psutil.Error:  # a sandbox may hide the CPU times
         return Computer(0.0, 0.0, _charge())
     idle = times.idle + getattr(times, "iowait", 0.0)
     # Linux counts the CPU time of virtual machines both in the `guest` fields and in `user` and `nice`, so
@@ -108,7 +108,7 @@ def sample_system() -> Computer:
 def _charge() -> float | None:
     try:
         battery = psutil.sensors_battery()
-    except (AttributeError, NotImplementedError, OSError, RuntimeError, ValueError):
+    except AttributeError, NotImplementedError, OSError, RuntimeError, ValueError:
         return None  # some systems do not expose battery information
     if battery is None or battery.power_plugged is not False:
         return None

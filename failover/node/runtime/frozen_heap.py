@@ -28,8 +28,6 @@ class _Freezer:
         `gc.freeze` freezes only the objects that already exist. This class creates a new, unfrozen marker after
         each of its own calls. If the marker is later found frozen, the application must have called `gc.freeze`.
         The marker holds a reference to this module, so that `gc.get_referrers` can find the marker.
-
-        A nonzero `gc.get_freeze_count` would prove nothing, because Python 3.12 freezes some objects by itself.
         """
 
     @contextmanager

@@ -43,7 +43,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import NoReturn, TypeVar
+from typing import NoReturn
 
 import trio
 
@@ -54,8 +54,6 @@ from failover.net.sockets import Transport
 from failover.node.runtime.engine import Engine
 from failover.node.runtime.surroundings import Clock
 from failover.raft.core import Core
-
-_T = TypeVar("_T")
 
 PASSES_MAX = 4
 """The maximum number of times that one iteration runs the engine's queued calls. Running those calls can queue
@@ -137,13 +135,13 @@ class MainLoop:
 
     # --- calls into the engine ---
 
-    def command(self, function: Callable[[Core, float], _T]) -> _T:
+    def command[T](self, function: Callable[[Core, float], T]) -> T:
         """Call `function(core, now)` under the engine's lock, and schedule the resulting output for execution."""
         result = self.engine.with_core(function)
         self.wake()
         return result
 
-    def with_peers(self, function: Callable[[Peers, float], _T]) -> _T:
+    def with_peers[T](self, function: Callable[[Peers, float], T]) -> T:
         """Call `function(peers, now)` under the engine's lock, then reschedule the loop's timer if needed."""
         result = self.engine.with_peers(function)
         self._set_timer()

@@ -75,8 +75,7 @@ elif sys.platform == "darwin":
 
 elif sys.platform == "win32":
     # `time.perf_counter` uses QueryPerformanceCounter, which keeps counting during sleep and hibernation
-    # (Microsoft: "Acquiring high-resolution time stamps"). `time.monotonic` also keeps counting, but before Python
-    # 3.13 its resolution is only 15.6 ms.
+    # (Microsoft: "Acquiring high-resolution time stamps").
     def system_clock() -> float:
         """Return the seconds since boot, including time spent asleep."""
         return time.perf_counter()

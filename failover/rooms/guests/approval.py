@@ -110,7 +110,7 @@ class Approvals:
         try:
             with trio.fail_after(TIMEOUT_S):
                 outcome = await send_command(self._member, command)
-        except (trio.TooSlowError, Closed, OutcomeUnknown):
+        except trio.TooSlowError, Closed, OutcomeUnknown:
             return "The game is paused or closed, so your answer has not been confirmed."
         if outcome.error == MALFORMED:
             return CANNOT_APPROVE

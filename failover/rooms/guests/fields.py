@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 import unicodedata
-from typing import Any, TypeVar
+from typing import Any
 
 from failover.encoding.displayed_text import displayed_name, displayed_title
 from failover.http.messages import HttpError
@@ -16,10 +16,9 @@ NAME_MAX = 64
 """The size limit for a name, in bytes of UTF-8. Members have the same limit."""
 _REGIONAL_FLAG = re.compile(r"(\U0001f3f4[\U000e0061-\U000e007a]{5}\U000e007f)")
 """A flag such as Scotland's consists of tag characters, which `displayed_name` would replace."""
-_T = TypeVar("_T")
 
 
-def typed(body: dict[str, Any], name: str, kind: type[_T], default: _T | None = None) -> _T:
+def typed[T](body: dict[str, Any], name: str, kind: type[T], default: T | None = None) -> T:
     """Return a string, a bool or an object. Without a default, the field is required."""
     if type(value := body.get(name, default)) is not kind:
         words = {str: "a string", bool: "true or false", dict: "an object"}

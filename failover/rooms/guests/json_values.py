@@ -133,7 +133,7 @@ def _read_key(shape: Shape, key: str) -> Any:
         return from_json_untrusted(shape, key)
     try:
         return from_json_untrusted(shape, json.loads(key))
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise Mismatch(f"has the key {key!r:.40}, which is not a {shape.label}") from None
 
 

@@ -167,7 +167,7 @@ def _parse_proxies(value: Any) -> tuple[IpNetwork, ...]:
     entries = value.replace(",", " ").split() if isinstance(value, str) else value or ()
     try:
         return tuple(ipaddress.ip_network(str(each).strip(), strict=False) for each in entries)
-    except (ValueError, TypeError):
+    except ValueError, TypeError:
         raise UsageError(
             f'guest_proxy must be an IP address such as "127.0.0.1", a network, or a list of them, got {value!r}'
         ) from None

@@ -53,7 +53,7 @@ class Pages:
         name = from_path(path[1:], "the file name") if "." in path or "/" in path[1:] else "index.html"
         try:
             return await trio.to_thread.run_sync(self._read, name, limiter=self._readers)
-        except (OSError, ValueError, RuntimeError):  # RuntimeError is a loop of symbolic links
+        except OSError, ValueError, RuntimeError:  # RuntimeError is a loop of symbolic links
             raise HttpError(404, "There is no such file.") from None
 
     def _read(self, name: str) -> Response:

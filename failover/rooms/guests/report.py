@@ -70,7 +70,7 @@ class Reporter:
             elif event.to is None or guest.id in event.to:
                 try:
                     values.append(to_json(self._schema.event.decode_untrusted(event.value)))
-                except (Mismatch, MalformedBytes):  # the host's rules have another `event_type`
+                except Mismatch, MalformedBytes:  # the host's rules have another `event_type`
                     has_missed = True
         return {
             "event": last,

@@ -7,7 +7,7 @@ import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import trio
 
@@ -37,7 +37,6 @@ STACK_RESERVE = 100
 
 InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 """Calls a function without blocking the room, and returns its result."""
-_T = TypeVar("_T")
 
 
 async def run_during_matches(
@@ -99,7 +98,7 @@ def _check_stack() -> None:
 @types.coroutine
 def _reporting_blocks(
     host: Host[RoomView], name: str, coroutine: Coroutine[Any, Any, None]
-) -> Generator[Any, Any, None]:
+) -> Generator[Any, Any]:
     """Await a coroutine, and log a warning the first time that one of its steps blocks the event loop."""
     sent = None
     has_warned = False
@@ -161,9 +160,9 @@ class _MatchHost:
         _check_stack()
         await trio.sleep(seconds)
 
-    async def run_in_thread(self, function: Callable[..., _T], /, *args: object, **kwargs: object) -> _T:
+    async def run_in_thread[T](self, function: Callable[..., T], /, *args: object, **kwargs: object) -> T:
         _check_stack()
-        result: _T = await self._call(partial(function, *args, **kwargs))
+        result: T = await self._call(partial(function, *args, **kwargs))
         return result
 
     async def send(self, seat: int, method: Callable[..., Any], /, *args: object, **kwargs: object) -> Any:

@@ -46,7 +46,7 @@ class Frame:
     @property
     def view(self) -> Any:
         """The result of `Game.view` or `Game.spectator_view`, or None before the first match."""
-        # Python 3.11's `cached_property` has one lock for all frames, which could deadlock with `VARIABLE_LOCK`.
+        # Unlike `cached_property`, this gives two threads the same object if both have computed a view.
         if not self.has_view:
             vars(self).setdefault("view", self._new_view())
         return vars(self)["view"]

@@ -157,7 +157,7 @@ class Link:
             try:
                 if self.misfit is None and await self._enter():
                     await self._play()
-            except (Closed, OutcomeUnknown):
+            except Closed, OutcomeUnknown:
                 pass  # the member has stopped, and its `Stopped` event reports why
             finally:
                 self.state = LinkState.DETACHED

@@ -201,7 +201,7 @@ class RoomState:
 
     def differs_only_in_world(self, other: RoomState) -> bool:
         """Return whether all fields but `WORLD_FIELDS` are the same objects, as after a save or most ticks."""
-        return all(map(is_, _other_fields(self), _other_fields(other)))
+        return all(map(is_, _other_fields(self), _other_fields(other), strict=True))
 
     def find(self, player_id: bytes | None) -> Player | None:
         """Return the player, bot or spectator with this id, unless they have left."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from failover import UsageError
 from failover.rooms.game import Action, ActionsFailed, Player, has_actions
@@ -16,11 +16,10 @@ from failover.worlds.failures import describe, is_interruption
 _KINDS: dict[object, str] = {int: "integer", float: "number", str: "text", bool: "boolean"}
 _RANDOM_NUMBERS = range(11)
 _RANDOM_WORDS = ("apple", "banana", "cloud", "dragon", "engine", "forest", "guitar", "harbor", "island", "jungle")
-_T = TypeVar("_T")
 
 
 class _Chooser(Protocol):
-    def choice(self, items: Sequence[_T], /) -> _T: ...
+    def choice[T](self, items: Sequence[T], /) -> T: ...
 
 
 @dataclass(frozen=True)

@@ -56,5 +56,5 @@ def _parse(text: str) -> SavedTypes:
     try:
         version, stale_events, rows = _STORED.load(json.loads(text))
         return SavedTypes(version, stale_events, {name: from_rows(each) for name, each in rows.items()})
-    except (ValueError, IndexError, RecursionError, Mismatch):
+    except ValueError, IndexError, RecursionError, Mismatch:
         return SavedTypes()

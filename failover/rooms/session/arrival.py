@@ -137,7 +137,7 @@ class Arrival:
                 pass  # an unfinished join or rejoin was refused, which a new key may not be
             except BadTicket:
                 pass  # the ticket is for another room
-            except (StorageInUse, StorageCorrupt, StorageCopied):
+            except StorageInUse, StorageCorrupt, StorageCopied:
                 if is_target:
                     raise
         return await self._join_as_newcomer(ticket)

@@ -1,4 +1,4 @@
-// The `failover sidecar` client for browsers and Node.js 18. Copy this file into your game; it has no
+// The `failover sidecar` client for browsers and Node.js. Copy this file into your game; it has no
 // dependencies. Load it with <script src="failover_client.js"></script> or require("./failover_client.js").
 // See docs/engines/sidecar-protocol.md for all messages and their guarantees.
 "use strict";

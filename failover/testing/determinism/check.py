@@ -155,7 +155,7 @@ class _Mismatch(Exception):
     """Raised when the two processes return different replies or digests."""
 
 
-_CommandStream = Generator[tuple[Command, Context], bytes, None]
+_CommandStream = Generator[tuple[Command, Context], bytes]
 
 
 def _run(one: WorkerProcess, two: WorkerProcess, stream: _CommandStream, *, restores: bool) -> DeterminismReport:
@@ -241,7 +241,7 @@ def _check_interleaved_snapshot(worker: WorkerProcess) -> SnapshotResult:
 # --- commands ---
 
 
-def _generate(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
+def _generate(commands: Commands, seed: int) -> Generator[Command, bytes]:
     source = iter(commands(Random(seed)) if callable(commands) else commands)
     reply: bytes | None = None
     while True:
@@ -252,12 +252,12 @@ def _generate(commands: Commands, seed: int) -> Generator[Command, bytes, None]:
         reply = yield Command(body=item) if isinstance(item, bytes) else item
 
 
-def _replay(commands: list[Command]) -> Generator[Command, bytes, None]:
+def _replay(commands: list[Command]) -> Generator[Command, bytes]:
     for command in commands:  # noqa: UP028  # `yield from` fails because a list has no `send`
         yield command
 
 
-def _contexts(commands: Generator[Command, bytes, None], recorded: list[Command]) -> _CommandStream:
+def _contexts(commands: Generator[Command, bytes], recorded: list[Command]) -> _CommandStream:
     """Yield each command together with a realistic `Context`.
 
     Each command is also appended to `recorded`, so that the commands can be run again later.

@@ -139,7 +139,7 @@ class WorkerProcess:
             raise Violation(f"{self.name} did not respond within {RESPONSE_TIMEOUT_S:g} s")
         try:
             return self._connection.recv()
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self._raise_ended()
 
     def _raise_ended(self) -> None:

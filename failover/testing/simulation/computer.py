@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from hashlib import sha256
 from pathlib import Path
@@ -273,10 +274,8 @@ class MemberProcess(Process):
         self._closing.set()
 
     async def _play(self, play: Play, member: Member) -> None:
-        try:
+        with suppress(Closed):  # the member has stopped, and its `Stopped` event already reports why
             await play(member, Random(self.world.rng.random()))
-        except* Closed:  # use `except*`, because a nursery in `play` wraps `Closed` in an exception group
-            pass  # the member has stopped, and its `Stopped` event already reports why
 
     def _on_start(self, node: Components) -> None:
         self.node, self.computer.member = node, node.context.me

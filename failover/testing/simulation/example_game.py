@@ -250,7 +250,7 @@ class ExampleGame:
             except Refused:
                 self.history.refused(number, self._now())
                 break
-            except (OutcomeUnknown, NotHost):
+            except OutcomeUnknown, NotHost:
                 await trio.sleep(TICK_S)
             else:
                 self.history.replied(number, int(reply), self._now())

@@ -53,7 +53,7 @@ def labeled(layout: Layout, data: Any) -> Any:
         index, value = data
         items = [_with_label(layout, index), labeled(layout.items[index], value)]
     elif layout.kind == "tuple" and len(data) == len(layout.items):
-        items = list(map(labeled, layout.items, data))
+        items = list(map(labeled, layout.items, data, strict=True))
     elif layout.kind in ("list", "set"):
         items = [labeled(layout.items[0], each) for each in data]
     else:

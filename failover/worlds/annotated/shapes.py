@@ -155,7 +155,7 @@ class _Parser:
             return Shape("plain")
         if isinstance(annotation, NewType):
             return self.parse(annotation.__supertype__, owner)
-        if type(origin).__name__ == "TypeAliasType":  # the `type` statement of Python 3.12
+        if type(origin).__name__ == "TypeAliasType":  # the `type` statement, or its backport in typing_extensions
             bound = dict(zip(origin.__type_params__, arguments, strict=False))
             return self.parse(_substitute(origin.__value__, bound), owner)
         if _qualifier(annotation):

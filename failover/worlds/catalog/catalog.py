@@ -193,7 +193,7 @@ class Catalog:
         prefix = self.namespaces[module] = f"{classes.module_name(module.__name__)}:"
         for name, value in list(vars(module).items()):
             if issubclass(type(value), type) and value.__module__ in (module.__name__, "types"):
-                is_imported = value in vars(types).values()  # Python 3.11's `make_dataclass` claims that module
+                is_imported = value in vars(types).values()  # `types.new_class` claims that module
                 if not is_imported and not issubclass(value, self.excluded):
                     is_alias = vars(module).get(value.__qualname__) is value
                     self._add_class(value, prefix + (value.__qualname__ if is_alias else name))

@@ -158,7 +158,7 @@ def _assigned_to_self(function: object) -> Iterator[str]:
     instructions = [each for each in dis.get_instructions(function) if each.opname != "EXTENDED_ARG"]
     for load, store in pairwise(instructions):
         if store.opname == "STORE_ATTR" and ("LOAD_FAST" in load.opname or load.opname == "LOAD_DEREF"):
-            # From Python 3.13, one instruction can load two variables.
+            # One instruction can load two variables.
             loaded = load.argval[-1] if isinstance(load.argval, tuple) else load.argval
             if loaded == own_name:
                 yield store.argval

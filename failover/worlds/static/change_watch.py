@@ -82,9 +82,9 @@ class _Batch:
                 strings = self._method([value])().strings
             except Exception:
                 break
-            if not all(map(bytes.startswith, rests, strings)):
+            if not all(map(bytes.startswith, rests, strings, strict=False)):
                 break
-            rests = tuple(map(bytes.removeprefix, rests, strings))
+            rests = tuple(map(bytes.removeprefix, rests, strings, strict=False))
         return value
 
 

@@ -24,7 +24,7 @@ def main() -> int:
     if arguments.replay:
         return sum(not replay(path) for path in arguments.replay)
     if importlib.util.find_spec("atheris") is None:
-        print("fuzzing requires atheris, which has wheels only for Linux on x86_64 and Python up to 3.13")
+        print("fuzzing requires atheris, which has wheels only for Linux on x86_64 and Python 3.14")
         return 2
     targets = running.load()
     names = arguments.target or [name for name in targets if name != "planted"]

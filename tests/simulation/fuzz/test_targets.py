@@ -31,7 +31,7 @@ def test_every_regression_input_passes(path):
 @pytest.mark.long
 @pytest.mark.only_on("x86_64", reason="atheris has no wheels for other processors")
 def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
-    require(HAS_FUZZER, "needs atheris, which has wheels for Linux and Python up to 3.13")
+    require(HAS_FUZZER, "needs atheris, which has wheels for Linux and Python 3.14")
     command = [sys.executable, "-m", "tests.simulation.fuzz", "--seconds", str(SECONDS), "--found", str(tmp_path)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -42,7 +42,7 @@ def test_the_fuzzer_finds_nothing_in_a_short_time(tmp_path, require):
 @pytest.mark.only_on("x86_64", reason="atheris has no wheels for other processors")
 def test_the_fuzzer_finds_a_planted_bug(tmp_path, require):
     """The bug needs a specific four-byte prefix, so the fuzzer finds it only if coverage feedback works."""
-    require(HAS_FUZZER, "needs atheris, which has wheels for Linux and Python up to 3.13")
+    require(HAS_FUZZER, "needs atheris, which has wheels for Linux and Python 3.14")
     command = [
         sys.executable,
         "-m",

@@ -113,5 +113,5 @@ def _is_running(pid: int) -> bool:
             os.kill(pid, 0)
             return True
         return psutil.Process(pid).status() != psutil.STATUS_ZOMBIE
-    except (psutil.NoSuchProcess, ProcessLookupError):
+    except psutil.NoSuchProcess, ProcessLookupError:
         return False

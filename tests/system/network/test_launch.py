@@ -29,7 +29,7 @@ HIDDEN_TOOLKITS = {"Ada": (), "Ben": (), "Cyn": ("pygame",)}
 
 @pytest.fixture
 def display(monkeypatch, require):
-    require(find_spec("_tkinter") is not None, "needs Debian's python3-tk")
+    require(find_spec("_tkinter") is not None, "needs a Python with tkinter")
     for name, value in NO_RASTERIZING.items():
         monkeypatch.setenv(name, value)
     with closing(Display()) as display:

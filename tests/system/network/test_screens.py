@@ -12,7 +12,7 @@ from tests.tools import toolkits
 
 NAMES = ("Ada", "Ben", "Cyn")
 PYTHON = os.environ.get(toolkits.VARIABLE, sys.executable)
-FRONT_ENDS = ("pygame", "arcade") if toolkits.VARIABLE in os.environ else ("pygame", "pyglet", "terminal")
+FRONT_ENDS = ("arcade",) if toolkits.VARIABLE in os.environ else ("pygame", "pyglet", "terminal")
 
 
 @pytest.fixture

@@ -36,7 +36,7 @@ def get(url: str) -> bytes | None:
             return response.read()
     except urllib.error.HTTPError as error:
         error.close()
-    except (OSError, http.client.HTTPException):
+    except OSError, http.client.HTTPException:
         pass
     return None
 

@@ -80,7 +80,7 @@ class Child:
         try:
             self._process.stdin.write(json.dumps({"number": self._number, "do": do, **arguments}) + "\n")
             self._process.stdin.flush()
-        except (OSError, ValueError):  # the pipe is closed
+        except OSError, ValueError:  # the pipe is closed
             raise ChildFailed(self._exit_message(do)) from None
         return self._number
 

@@ -7,15 +7,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, Literal, TypeVar, cast
+from typing import Any, Literal, cast
 
 from tests.support.paths import ROOT
 from tests.tools.benchmarks import floor, rival
 from tests.tools.benchmarks.measures import percentile, summary
 
 ENTRY_SIZE = 100
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -104,7 +102,7 @@ class Bench:
     references: dict[str, Any] = field(default_factory=dict)
     """The floors and PySyncObj's figures of the current repetition, shared with the run of the baseline."""
 
-    def once(self, name: str, measure: Callable[[], T]) -> T:
+    def once[T](self, name: str, measure: Callable[[], T]) -> T:
         """Return a reference figure, measuring it on its first use in this repetition."""
         if name not in self.references:
             self.references[name] = measure()

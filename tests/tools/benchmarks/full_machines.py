@@ -6,7 +6,6 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TypeVar
 
 import failover
 from failover.machines import RAW, DictionaryMachine, QueueMachine
@@ -23,7 +22,6 @@ SIZES = (50, 1_000, 60_000)
 MORE = 2_000
 """The median `apply` time is taken over this many writes, the last ones before the state machine is full."""
 EPOCH = failover.Epoch(failover.Generation(bytes(16)), failover.Term(1))
-T = TypeVar("T")
 
 
 def full_machines(bench: Bench) -> list[Row]:
@@ -69,7 +67,7 @@ def _contexts() -> Iterator[failover.Context]:
         yield failover.Context(failover.LogIndex(index), EPOCH, sender, index / 1_000)
 
 
-def _timed(function: Callable[[], T]) -> tuple[T, float]:
+def _timed[T](function: Callable[[], T]) -> tuple[T, float]:
     begun = time.process_time()
     return function(), time.process_time() - begun
 

@@ -82,6 +82,28 @@ def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
     assert [words for words in wanted if words not in said.replace("builtins.", "")] == [], said
 
 
+COVARIANCE = """
+from failover import Host, Member, MemberThread
+from failover.rooms import Room
+
+
+def widen(
+    parts: tuple[Member[int], MemberThread[int], Host[int], Room[int, int, str]],
+) -> tuple[Member, MemberThread, Host, Room[object, object, str]]:
+    return parts
+"""
+
+
+@pytest.mark.slow
+def test_a_function_for_any_view_accepts_a_member_or_a_room_with_a_specific_view(tmp_path):
+    """Type checkers infer the variance from a class's members, so a new attribute could change it."""
+    game = tmp_path / "game.py"
+    game.write_text(COVARIANCE, encoding="utf-8")
+    command = [sys.executable, "-m", "mypy", "--strict", game]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 MISTAKEN_LINES = ("9", "10", "11", "15", "24")
 ROOM_MISTAKES = """
 from eights import Card, Eights

@@ -82,5 +82,5 @@ def test_a_batch_may_mix_both_layouts_and_empty_entries():
 def _loosely(data: bytes) -> object:
     try:
         return cbor2.loads(data)
-    except (cbor2.CBORError, ValueError, TypeError, OverflowError):
+    except cbor2.CBORError, ValueError, TypeError, OverflowError:
         return None

@@ -251,7 +251,7 @@ def test_damaged_data_is_rejected_or_loads_as_a_valid_value(at, damage):
     converter = Converter(Everything, "state")
     try:
         value = converter.load(decode_untrusted(GOOD[:at] + damage + GOOD[at + len(damage) :]))
-    except (Mismatch, MalformedBytes):
+    except Mismatch, MalformedBytes:
         return
     assert encode(converter.dump(stored(Everything, value))) == encode(converter.dump(value))
 
@@ -259,13 +259,12 @@ def test_damaged_data_is_rejected_or_loads_as_a_valid_value(at, damage):
 # --- flags, generics and TypedDict ---
 
 T = TypeVar("T")
-U = TypeVar("U")
 Perk = enum.Flag("Perk", {"FLY": 1, "SWIM": 2, "DIG": 4, "ALL": 7})
 Bits = enum.IntFlag("Bits", "LOW HIGH")
 
 
 @dataclass
-class Pile(Generic[T]):
+class Pile(Generic[T]):  # noqa: UP046  # games use both forms of generic classes
     cards: list[T]
     top: T | None = None
 
@@ -276,7 +275,7 @@ class Numbers(Pile[int]):
 
 
 @dataclass
-class Labeled(Numbers, Generic[T]):
+class Labeled[T](Numbers):
     label: T | None = None
 
 
@@ -301,11 +300,11 @@ class Hand(TypedDict, total=False):
     rest: list[Hand]
 
 
-class Box(TypedDict, Generic[T]):
+class Box(TypedDict, Generic[T]):  # noqa: UP046
     item: T
 
 
-class SuitBox(Box[Suit], Generic[U]):
+class SuitBox[U](Box[Suit]):
     other: U
 
 

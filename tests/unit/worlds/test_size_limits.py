@@ -37,7 +37,7 @@ OVERSIZED = {
 @dataclass
 class Box:
     item: Any = None
-    others: list["Box"] = field(default_factory=list)
+    others: list[Box] = field(default_factory=list)
 
 
 class Texture(enum.Enum):

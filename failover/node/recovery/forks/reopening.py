@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from failover.errors import Closed, OutcomeUnknown, Superseded
 from failover.events import Event
@@ -20,12 +20,10 @@ class _MemberOrWitness(Protocol):
     def poll(self) -> list[Event]: ...
 
 
-M = TypeVar("M", bound=_MemberOrWitness)
-
 _CAUSED_BY_STOP = (Closed, OutcomeUnknown)
 
 
-async def run_member(
+async def run_member[M: _MemberOrWitness](
     opener: Callable[[], AbstractAsyncContextManager[M]],
     main: Callable[[M], Awaitable[object]] | None = None,
     on_event: Callable[[Event], None] | None = None,
@@ -60,7 +58,7 @@ async def run_member(
 
 
 @ki_protected
-async def _run_until_stopped(
+async def _run_until_stopped[M: _MemberOrWitness](
     member: M, main: Callable[[M], Awaitable[object]] | None, on_event: Callable[[Event], None] | None
 ) -> None:
     has_stopped = member._lifecycle.is_over

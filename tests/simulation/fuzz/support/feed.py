@@ -7,9 +7,6 @@ or splices them. `Row` is the inverse of `Feed`, and is used to build seed input
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TypeVar
-
-_T = TypeVar("_T")
 
 
 class Feed:
@@ -32,7 +29,7 @@ class Feed:
         """Read an integer from 0 to 255."""
         return self.number(1)
 
-    def choice(self, options: Sequence[_T]) -> _T:
+    def choice[T](self, options: Sequence[T]) -> T:
         """Read one byte and use it to select an option."""
         return options[self.byte() % len(options)]
 

@@ -54,7 +54,7 @@ def _built(draw: Any, cls: type, fields: Any) -> Any:
     """Build an instance from generated fields, rejecting the example if the class refuses them."""
     try:
         return cls(*draw(fields))
-    except (AssertionError, ValueError):
+    except AssertionError, ValueError:
         return reject()
 
 

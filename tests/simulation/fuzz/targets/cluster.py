@@ -70,7 +70,7 @@ def say(feed: Feed, others: list[Computer], liar: Computer) -> None:
     to = feed.choice(others)
     try:
         encoded = WIRE.encode(message_of(feed, known, feed.choice(KINDS)))
-    except (AssertionError, ValueError):
+    except AssertionError, ValueError:
         return
     with process._run.inside():
         process.node.engine._peers.send_encoded(to.member, encoded, process.node.loop.clock())

@@ -107,7 +107,7 @@ def talk_as_guest(
             message = message_of(feed, known, kind)
             WIRE.decode_untrusted(WIRE.encode(message))
             guest.does(lambda now, to=to, message=message: guest.peers.send_as_joiner(to.member, message, now))
-        except (AssertionError, ValueError, MalformedBytes):  # rejected by the class, codec or size limit
+        except AssertionError, ValueError, MalformedBytes:  # rejected by the class, codec or size limit
             continue
         untaken += kind in ANSWERS and guest.peers.is_connected(to.member)
         world.run(feed.choice(WAITS_S))
@@ -243,7 +243,7 @@ def say(feed: Feed, former: Outsider, to: MemberId | None, known: Known, what: i
             former.does(lambda now: peers.send_to_joiner(to, message, now))
         else:
             former.does(lambda now: peers.send(to, message, now))
-    except (AssertionError, ValueError):
+    except AssertionError, ValueError:
         return
 
 

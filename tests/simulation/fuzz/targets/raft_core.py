@@ -93,7 +93,7 @@ def read_message(feed: Feed) -> Any | None:
     """Build a Raft message, or return None if its class rejects the values, as it would when decoding."""
     try:
         return message_of(feed, BENCH, feed.choice(KINDS))
-    except (AssertionError, ValueError):
+    except AssertionError, ValueError:
         return None
 
 

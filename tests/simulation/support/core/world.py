@@ -8,7 +8,7 @@ from __future__ import annotations
 from abc import abstractmethod
 from collections.abc import Callable
 from functools import partial
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.effects import Effects, HardState
@@ -108,10 +108,7 @@ class Process(Driver):
         super().report_host_stopped()
 
 
-P = TypeVar("P", bound=Process)
-
-
-class CoreWorld(VirtualTime, Generic[P]):
+class CoreWorld[P: Process](VirtualTime):
     """The members of one cluster, and the safety properties that are checked after each of their steps."""
 
     def __init__(self, timing: Timing) -> None:

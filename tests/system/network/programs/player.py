@@ -52,7 +52,7 @@ class Player(worker.Worker):
         was_host, sent = self.member.is_host, time.monotonic()
         try:
             await self.do_request(body)
-        except (failover.OutcomeUnknown, failover.NotHost):
+        except failover.OutcomeUnknown, failover.NotHost:
             self._unknown += 1
         except failover.FailoverError:
             pass  # the member is closing

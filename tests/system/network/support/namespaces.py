@@ -13,9 +13,7 @@ import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
-T = TypeVar("T")
 COMMAND_S = 60.0
 _CLONE_NEWNET = 0x4000_0000
 _OWNED = re.compile(r"fo-([0-9]+)-")
@@ -54,7 +52,7 @@ def realtime_prefix() -> list[str]:
     command = ["chrt", "--rr", "5"]
     try:
         run(*command, "true")
-    except (OSError, RuntimeError):
+    except OSError, RuntimeError:
         return []
     return command
 
@@ -128,7 +126,7 @@ def set_kernel_values(namespace: str, values: dict[str, object]) -> None:
     run(*inside(namespace), "sh", "-ec", script)
 
 
-def call_inside(namespace: str, function: Callable[[], T]) -> T:
+def call_inside[T](namespace: str, function: Callable[[], T]) -> T:
     """Call `function` in a temporary thread that has entered the namespace. Sockets that it opens stay in
     there.
     """

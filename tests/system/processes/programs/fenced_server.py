@@ -40,7 +40,7 @@ def main(recipe_path, storage, ticket=None):
                     world = [*(world or []), command]
                     recipe["save"](Freezing(shared, point), token, world)
                 print("Result:", *(world or ["empty"]))
-            except (NotHost, OutcomeUnknown):
+            except NotHost, OutcomeUnknown:
                 print("Result: failed")
 
 

@@ -288,7 +288,7 @@ class Worker:
                 sent = time.monotonic()
                 try:
                     answer = await self.do_request(f"{prefix} {number}")
-                except (failover.OutcomeUnknown, failover.NotHost):
+                except failover.OutcomeUnknown, failover.NotHost:
                     unknown += 1
                 else:
                     done.append((sent, answer["at"]))
@@ -354,7 +354,7 @@ def say(number: int, **values: Any) -> None:
 def main(kind: type[Worker] = Worker) -> int:
     """Run a worker. Like a real game, print a library error as one line and exit with status 1."""
     die_with_parent()
-    status = 0  # before Python 3.11.4, `except*` would wrap a SystemExit in an exception group
+    status = 0  # `return` is not allowed inside `except*`
     try:
         worker = kind(json.loads(sys.argv[1]))
         trio.run(worker.run, clock=worker.clock)

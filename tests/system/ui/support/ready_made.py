@@ -6,13 +6,11 @@ import re
 import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from tests.support.waiting import wait_for
 from tests.system.support.program import Program
 from tests.system.ui.support.screen import Display, Window
-
-T = TypeVar("T")
 
 PROBED_SCREENS = Path(__file__).parents[1] / "programs" / "probed_screens.py"
 CODE = r"[0-9A-Z]{4}(?:-[0-9A-Z]{4}){1,2}"
@@ -74,7 +72,7 @@ class ScreensWindow(Window):
         """All lines, joined by spaces, so that a wrapped sentence can be matched."""
         return " ".join(line.text for line in self.lines)
 
-    def wait(self, condition: Callable[[], T], what: str) -> T:
+    def wait[T](self, condition: Callable[[], T], what: str) -> T:
         """Wait until `condition` returns a true value, and return it."""
         return wait_for(condition, lambda: f"{what} in {self.name}'s window: {self.text}")
 

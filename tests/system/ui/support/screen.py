@@ -13,14 +13,12 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.support.paths import ROOT
 from tests.support.power_cut import kill_silently
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.ui.support.pixels import Pixels, read_window
-
-T = TypeVar("T")
 
 TOOLS = ("Xvfb", "openbox", "xdotool", "wmctrl", "xwd")
 WIDTH, HEIGHT = 2600, 1500
@@ -123,7 +121,7 @@ class Window:
         """The probe file's description of the last frame, or an empty dict before the first frame."""
         try:
             return json.loads((self.folder / "probe").read_text(encoding="utf-8"))
-        except (FileNotFoundError, ValueError):
+        except FileNotFoundError, ValueError:
             return {}
 
     @property
@@ -136,7 +134,7 @@ class Window:
         """All strings in the last frame."""
         return [text[0] for text in self.facts.get("texts", [])]
 
-    def see(self, seen: Callable[[dict[str, Any]], T | None], what: str) -> T:
+    def see[T](self, seen: Callable[[dict[str, Any]], T | None], what: str) -> T:
         """Wait until `seen` returns a value for the current frame, and return it. `what` describes the wait in
         errors.
         """

@@ -38,7 +38,7 @@ def arguments(function: Any) -> str | None:
     """
     try:
         parameters = inspect.signature(function).parameters.values()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
     signs = {"POSITIONAL_ONLY": "/", "KEYWORD_ONLY": "-", "VAR_POSITIONAL": "*", "VAR_KEYWORD": "**"}
     return ", ".join(

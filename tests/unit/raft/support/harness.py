@@ -8,7 +8,6 @@ similar attributes.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeVar
 
 from failover.ids import LogIndex, MemberId, Term
 from failover.raft.effects import Effects, HardState, ReadAnswer, SnapshotMeta, StopReason, Write
@@ -35,8 +34,6 @@ THREE = Membership(frozenset((A, B, C)))
 TIMING = Settings.wired().timing
 FAR = 10.0
 """A time, in seconds, long after the wait that follows a member's start has expired."""
-
-M = TypeVar("M")
 
 
 def entry(index: int, term: int, command: bytes | str = b"", membership: Membership | None = None) -> Entry:
@@ -157,13 +154,13 @@ class Bench(Driver):
 
     # --- outputs ---
 
-    def take(self, kind: type[M], to: MemberId | None = None) -> list[M]:
+    def take[M](self, kind: type[M], to: MemberId | None = None) -> list[M]:
         """Return the sent messages of type `kind`, and clear the record of all sent messages, of any type."""
         found = [m for receiver, m in self.sent if isinstance(m, kind) and to in (None, receiver)]
         self.sent.clear()
         return found
 
-    def last(self, kind: type[M], to: MemberId | None = None) -> M:
+    def last[M](self, kind: type[M], to: MemberId | None = None) -> M:
         return self.take(kind, to)[-1]
 
     @property
