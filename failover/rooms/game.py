@@ -11,6 +11,7 @@ from typing import Any, ClassVar, Concatenate, Protocol, overload
 
 from failover import DeterministicRandom, FailoverError, UsageError
 from failover.logs import player_logger
+from failover.util.signatures import signature_of
 
 log = player_logger()
 
@@ -571,7 +572,7 @@ def has_actions(game: type[Game[Any]]) -> bool:
     if game.actions is Game.actions or hasattr(game.actions, ROLE) or not inspect.isfunction(game.actions):
         return False
     try:
-        inspect.signature(game().actions).bind(None, None)
+        signature_of(game().actions).bind(None, None)
     except TypeError:
         return False
     return True

@@ -24,6 +24,7 @@ from failover.state.application import application_id_of, max_members_of
 from failover.state.log_records import NAME_SIZE_MAX
 from failover.state.replica import DIGEST_SIZE_MAX
 from failover.state.state_machine import StateMachine, WitnessMachine
+from failover.util.signatures import signature_of
 
 log = logging.getLogger("failover")
 
@@ -154,7 +155,7 @@ def _check_admission_rules(machine: StateMachine) -> None:
 
 def _check_call(function: Callable[..., Any], name: str, wanted: str, hint: str, *arguments: object) -> None:
     try:
-        signature = inspect.signature(function)
+        signature = signature_of(function)
     except TypeError, ValueError:  # some functions that are written in C have no signature
         return
     try:

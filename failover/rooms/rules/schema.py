@@ -18,6 +18,7 @@ from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
 from failover.rooms.rules.model import model_of, saved_world
 from failover.rooms.rules.saved_types import saved_lobby_layout
+from failover.util.signatures import signature_of
 from failover.worlds import (
     SharingWarnings,
     StaticCache,
@@ -58,7 +59,7 @@ class Method:
         self._dump_size_max = None if is_legacy else PAYLOAD_MAX
         self.is_lobby_move = hasattr(function, DURING_MATCH)
         self.during_match: bool = getattr(function, DURING_MATCH, True)
-        parameters = list(inspect.signature(function).parameters.values())
+        parameters = list(signature_of(function).parameters.values())
         is_named = (each.kind in (each.POSITIONAL_OR_KEYWORD, each.KEYWORD_ONLY) for each in parameters[3:])
         if len(parameters) < 3 or not all(is_named) or inspect.iscoroutinefunction(function):
             raise UsageError(
@@ -345,7 +346,7 @@ def _check_tick(name: str, function: Callable[..., Any]) -> None:
     if hasattr(function, ROLE) or hasattr(Game, name):
         raise UsageError(f"{function.__qualname__} is a move, a timer or a hook, so it cannot also be a tick")
     with suppress(TypeError):
-        inspect.signature(function).bind("self", "state", "ctx", "dt")
+        signature_of(function).bind("self", "state", "ctx", "dt")
         if not inspect.iscoroutinefunction(function):
             return
     raise UsageError(
