@@ -36,7 +36,7 @@ def main() -> int:
     if shutil.which("micromamba") is None:
         return report_missing_tools(["micromamba"])
 
-    requirements = ("--editable", ".[test,game]") if options.quick else ("--editable", ".[game]", *TEST_TOOLS)
+    requirements = (".[test,game]", "chess") if options.quick else (".[game]", *TEST_TOOLS)
     create = ("create", "--yes", "--quiet", "--prefix", FOLDER, "--override-channels", "--channel=conda-forge")
     commands = []
     if options.only != "showcase":
@@ -44,7 +44,7 @@ def main() -> int:
         commands += [
             ("micromamba", *create, f"python={options.python}" if options.python else "python", "pip"),
             (PYTHON, "-c", VERSIONS),
-            (PYTHON, "-m", *PIP_INSTALL, *requirements),
+            (PYTHON, "-m", *PIP_INSTALL, "--editable", *requirements),
             (PYTHON, "-m", *(QUICK_TESTS if options.quick else STORAGE_TESTS)),
         ]
     if options.only != "tests":
