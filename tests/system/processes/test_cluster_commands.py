@@ -5,10 +5,11 @@ from __future__ import annotations
 import json
 import signal
 import subprocess
-import urllib.request
+import urllib.error
 
 import pytest
 
+from tests.support.urls import open_url
 from tests.support.waiting import wait_for
 from tests.system.processes.support.service_cluster import FAILOVER, MACHINES, Office
 
@@ -69,7 +70,7 @@ def test_a_member_with_a_new_disk_rejoins_and_only_the_host_returns_200_for_host
     health = {}
     for name in MACHINES:
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{office.ports[name] + 1}/host") as answer:
+            with open_url(f"http://127.0.0.1:{office.ports[name] + 1}/host") as answer:
                 health[name] = answer.status
         except urllib.error.HTTPError as error:
             health[name] = error.code

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-import urllib.request
 from contextlib import closing, suppress
 from pathlib import Path
 
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.urls import open_url
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
 from tests.system.support.ports import free_ports
@@ -54,7 +54,7 @@ def test_the_web_service_fails_over_and_keeps_its_visitor_count(tmp_path, monkey
     script = local(EXAMPLES / "service.py", tmp_path, *changes, ("PAGE_PORT = 8080", f"PAGE_PORT = {page}"))
 
     def try_visit() -> int | None:
-        with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{page}") as response:
+        with suppress(OSError), open_url(f"http://127.0.0.1:{page}") as response:
             return int(re.fullmatch(r"You are visitor (\d+)\.\n", response.read().decode())[1])
         return None
 

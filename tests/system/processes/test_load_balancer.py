@@ -6,10 +6,9 @@ import http.client
 import shutil
 import signal
 import subprocess
-import urllib.error
-import urllib.request
 
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.urls import open_url
+from tests.support.waiting import wait_for
 from tests.system.processes.support.service_cluster import MACHINES, Office
 from tests.system.support.ports import free_ports
 
@@ -32,13 +31,10 @@ backend office
 def get(url: str) -> bytes | None:
     """Return the response body, or None if the request failed."""
     try:
-        with urllib.request.urlopen(url, timeout=DEADLINE_S) as response:
+        with open_url(url) as response:
             return response.read()
-    except urllib.error.HTTPError as error:
-        error.close()
     except OSError, http.client.HTTPException:
-        pass
-    return None
+        return None
 
 
 def test_the_balancer_follows_the_host(tmp_path, require):

@@ -15,6 +15,7 @@ from tests.system.support.script_game import ScriptGame
 
 RELEASE = "e036e98b"
 CALLER = """
+import encodings.idna  # the other user may be unable to read the standard library
 import os, socket, sys
 
 os.setuid(int(sys.argv[2]))

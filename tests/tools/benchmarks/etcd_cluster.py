@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import subprocess
-import urllib.request
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from tests.support.urls import open_url
 from tests.support.waiting import wait_for
 from tests.system.support.ports import free_ports
 
@@ -42,7 +42,7 @@ def running(folder: Path) -> Iterator[list[str]]:
 
 def _try_to_write(url: str) -> bool:
     try:
-        with urllib.request.urlopen(f"{url}/v3/kv/put", b'{"key": "Y29sb3Vy", "value": "Ymx1ZQ=="}', timeout=5):
+        with open_url(f"{url}/v3/kv/put", b'{"key": "Y29sb3Vy", "value": "Ymx1ZQ=="}', timeout_s=5):
             return True
     except OSError:
         return False

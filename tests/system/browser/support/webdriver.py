@@ -80,7 +80,8 @@ class Browser(ABC):
             with urllib.request.urlopen(request, timeout=DEADLINE_S) as response:
                 return json.load(response)["value"]
         except urllib.error.HTTPError as error:
-            raise AssertionError(json.load(error)["value"]["message"]) from None
+            with error:
+                raise AssertionError(json.load(error)["value"]["message"]) from None
 
     def open(self, url: str) -> None:
         """Load a page."""

@@ -16,7 +16,6 @@ import subprocess
 import tempfile
 import threading
 import time
-import urllib.request
 from collections.abc import Sequence
 from contextlib import ExitStack, suppress
 from functools import partial
@@ -27,6 +26,7 @@ import click
 import psutil
 
 from tests.support.paths import ROOT
+from tests.support.urls import open_url
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.namespaces import call_inside
 from tests.system.processes.programs.service_faults import FAILOVER, PORT, command_of
@@ -133,7 +133,7 @@ class Machines:
 
     def wait_until_healthy(self) -> None:
         def is_healthy() -> bool:
-            with suppress(OSError), urllib.request.urlopen(f"http://127.0.0.1:{PORT + 1}/status") as response:
+            with suppress(OSError), open_url(f"http://127.0.0.1:{PORT + 1}/status") as response:
                 service = json.load(response)["service"]
                 return service["is_up"] and not service["warnings"]
             return False

@@ -14,7 +14,6 @@ import subprocess
 import sys
 import tempfile
 import time
-import urllib.request
 from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -24,6 +23,7 @@ import click
 import psutil
 
 from tests.support.paths import ROOT
+from tests.support.urls import open_url
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.namespaces import call_inside
 from tests.system.torture.support.testbed import Ground
@@ -93,7 +93,7 @@ class Machines:
 
         def status() -> dict[str, Any]:
             try:
-                with urllib.request.urlopen(f"http://127.0.0.1:{PORT + 1}/status", timeout=DEADLINE_S) as response:
+                with open_url(f"http://127.0.0.1:{PORT + 1}/status") as response:
                     return json.load(response)
             except OSError:  # still starting
                 return {}

@@ -6,14 +6,13 @@ import json
 import signal
 import subprocess
 import sys
-import urllib.error
-import urllib.request
 from pathlib import Path
 from typing import Any
 
 from click.testing import CliRunner
 
 from failover.cli.main import main
+from tests.support.urls import open_url
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.ports import free_ports
 
@@ -55,11 +54,9 @@ class Office:
     def status(self, name: str) -> dict[str, Any] | None:
         """Return a member's status, or None while it is still starting."""
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{self.ports[name] + 1}/status") as response:
+            with open_url(f"http://127.0.0.1:{self.ports[name] + 1}/status") as response:
                 return json.load(response)
-        except OSError as error:
-            if isinstance(error, urllib.error.HTTPError):
-                error.close()
+        except OSError:
             return None
 
     def until_all_are_here(self) -> str:
