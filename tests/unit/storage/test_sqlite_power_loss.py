@@ -87,6 +87,7 @@ def lives(path: Path, number: int) -> bytes:
 
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="fork and SIGKILL require POSIX")
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # pytest-xdist has a thread
 def test_a_kill_before_any_statement_loses_no_acknowledged_write(tmp_path, held):
     number, told, torn = 0, b"", 0
     while not told.endswith(b"!"):

@@ -151,6 +151,7 @@ async def test_one_socket_serves_both_families():
 
 
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="this system does not fork")
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # pytest-xdist has a thread
 def test_a_helper_process_that_outlives_the_game_does_not_keep_the_port():
     transport = UdpTransport("127.0.0.1")
     ready, done = os.pipe(), os.pipe()
