@@ -28,7 +28,7 @@ _TEXT_BY_CRATE = {
 }
 """The files for licenses that name a copyright holder. A crate that changes its license no longer matches."""
 
-CBOR2_VERSION = "6.4.0"
+CBOR2_VERSION = "6.4.1"
 """cbor2 has no SBOM, so its crates come from `rust/Cargo.lock` in the sdist of this version."""
 _CBOR2_CRATES = {
     **dict.fromkeys(("bigdecimal", "cfg-if", "half", "libc", "num-bigint", "num-integer", "num-traits"), _DUAL),
