@@ -39,7 +39,7 @@ def main() -> int:
         return 1
     if not (NODE_TOOLS / "node_modules/.bin/tsc").exists():
         install = ("npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", NODE_TOOLS)
-        subprocess.run((*install, "typescript@5.9.3", "@types/node@20.19.43"), check=True)
+        subprocess.run((*install, "typescript@7.1.2", "@types/node@26.6.13"), check=True)
     if not options.no_build:
         packages.build(is_release=not (options.short or options.build))
     if options.build:
