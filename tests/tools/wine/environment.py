@@ -131,7 +131,9 @@ class Windows:
         for stale in (self._base, self._venv, self._prefix, tools):
             shutil.rmtree(stale, ignore_errors=True)
         create = ("micromamba", "create", *_CONDA_FORGE, "--prefix")
-        _check(*create, self._base, "--platform", "win-64", f"python={self._version}")
+        # micromamba writes the prefix into _tkinter.pyd, and corrupts that file if the prefix is long.
+        short_prefix = ("--relocate-prefix", "/python")
+        _check(*create, self._base, *short_prefix, "--platform", "win-64", f"python={self._version}")
         # Some packages are unpacked as for Linux, and Wine could pick that `lib` instead of `Lib`.
         shutil.rmtree(self._base / "lib", ignore_errors=True)
         # Unlike pip, uv evaluates environment markers for the target platform.
