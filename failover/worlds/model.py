@@ -76,9 +76,9 @@ class SavedWorld(NamedTuple):
         """Return whether restoring the world runs an adapter."""
         return any(form.codec == "adapter" for form in self._form_names())
 
-    def pygame_conflict(self) -> tuple[str, str] | None:
-        """Return the edition of pygame that the world needs and the installed one, if they differ."""
-        return libraries.pygame_conflict(self._form_names())
+    def needs_pygame_ce(self) -> bool:
+        """Return whether the world holds objects of pygame-ce that this computer's plain pygame cannot use."""
+        return libraries.needs_pygame_ce(self._form_names())
 
     def _form_names(self) -> list[FormName]:
         with suppress(Mismatch):  # restoring reports this

@@ -193,11 +193,10 @@ def _check_server_kind(schema: Schema, room: RoomState) -> None:
 
 
 def _check_pygame(room: RoomState) -> None:
-    if conflict := saved_world(room).pygame_conflict():
-        needed, installed = conflict
+    if saved_world(room).needs_pygame_ce():
         raise WrongVersion(
-            f"The room uses {needed}, but this computer has {installed}, whose objects differ. Every player needs "
-            f"the same one: run `pip uninstall {installed}`, and then `pip install {needed}`."
+            "The room uses pygame-ce, but this computer has pygame, whose objects differ. Run "
+            "`pip uninstall pygame`, and then `pip install pygame-ce`."
         )
 
 

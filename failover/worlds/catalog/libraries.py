@@ -131,20 +131,15 @@ def is_sprite_group(cls: type) -> bool:
     return _extends(cls, "pygame", "AbstractGroup")
 
 
-def pygame_conflict(forms: Sequence[FormName]) -> tuple[str, str] | None:
-    """Return a state's edition of pygame and this computer's, if the state holds objects that they cannot share.
+def needs_pygame_ce(forms: Sequence[FormName]) -> bool:
+    """Return whether this computer has plain pygame, and a state holds objects that only pygame-ce can use.
 
     Such a sprite may load without an error, and then lack its `rect` or fail to join a group.
     """
     sprite = getattr(sys.modules.get("pygame.sprite"), "Sprite", None)
-    if sprite is None:
-        return None
-    if not getattr(sys.modules.get("pygame"), "IS_CE", False):
-        if not _has_private_rect(sprite) and any(map(_needs_pygame_ce, forms)):
-            return "pygame-ce", "pygame"
-    elif _has_private_rect(sprite) and any(map(_needs_classic_pygame, forms)):
-        return "pygame", "pygame-ce"
-    return None
+    if sprite is None or getattr(sys.modules.get("pygame"), "IS_CE", False) or _has_private_rect(sprite):
+        return False
+    return any(map(_needs_pygame_ce, forms))
 
 
 def _has_private_rect(sprite: type) -> bool:
@@ -157,7 +152,3 @@ def _needs_pygame_ce(form: FormName) -> bool:
     if form.name == "pygame.sprite:OrderedUpdates" and not form.is_constant:
         return "_spritelist" not in form.attributes
     return "_Sprite__g" in form.attributes and "_Sprite__rect" in form.attributes and "rect" not in form.attributes
-
-
-def _needs_classic_pygame(form: FormName) -> bool:
-    return "_Sprite__g" in form.attributes and "_Sprite__rect" not in (*form.attributes, *form.absent)

@@ -117,15 +117,10 @@ def imitate_classic_pygame(monkeypatch):
 
 
 @pytest.mark.parametrize("check", [check_readable, migrated])
-@pytest.mark.parametrize(("hosts", "own"), [("pygame", "pygame-ce"), ("pygame-ce", "pygame")])
-def test_another_edition_of_pygame_is_named(edited, monkeypatch, check, hosts, own):
-    with monkeypatch.context() as on_host:
-        if hosts == "pygame":
-            imitate_classic_pygame(on_host)
-        host = Driver(game_of(edited(), pygame.sprite))
-        assert host.move("run", code="import pygame; world.ship = pygame.sprite.Sprite()") is None
-        check(schema_of(game_of(edited("Dragon", "Wyrm"), pygame.sprite)), host.room)
-    if own == "pygame":
-        imitate_classic_pygame(monkeypatch)
-    with pytest.raises(WrongVersion, match=f"The room uses {hosts}, but this computer has {own},"):
+def test_a_computer_with_plain_pygame_is_advised_to_install_pygame_ce(edited, monkeypatch, check):
+    host = Driver(game_of(edited(), pygame.sprite))
+    assert host.move("run", code="import pygame; world.ship = pygame.sprite.Sprite()") is None
+    check(schema_of(game_of(edited("Dragon", "Wyrm"), pygame.sprite)), host.room)
+    imitate_classic_pygame(monkeypatch)
+    with pytest.raises(WrongVersion, match="The room uses pygame-ce, but this computer has pygame,"):
         check(schema_of(game_of(edited(), pygame.sprite)), host.room)
