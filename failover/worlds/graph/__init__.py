@@ -4,6 +4,7 @@ Neither recurses, so a linked list of any length is safe. The writer is small, b
 Most of the rest belongs to the reader, which must survive forged rows and edited classes.
 
     forms.py      checks stored names against the catalog
+    sprites.py    converts what plain pygame has saved
     deadline.py   limits the time for loading
     nodes.py      the objects under construction, and limits on their nesting
     assembly.py   builds objects that depend on each other, in a workable order

@@ -16,6 +16,7 @@ from failover.worlds.catalog.kinds import Kind
 from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.constants.identities import Resolver
 from failover.worlds.format import FormName, decode_form_untrusted
+from failover.worlds.graph import sprites
 
 _SAFE_FACTORIES = (list, dict, set, tuple, frozenset, deque)
 """Any other `default_factory` is the game's code, which stored bytes must not be able to call."""
@@ -46,6 +47,8 @@ class Form:
     """For each attribute that is rebuilt, the one among `names` that holds it, if any."""
     is_verbatim: bool = False
     """Whether the row's values need no `arrange`."""
+    convert: Callable[[dict[str, Any]], None] | None = None
+    """Updates the `__dict__` of a complete object that plain pygame has stored."""
 
     def is_item(self, position: int) -> bool:
         """Return whether a value of a row goes to the codec."""
@@ -81,8 +84,19 @@ def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None =
             f"holds a {kind.cls.__name__} that was stored with another base class or adapter; keep that "
             "class as it was, and convert its objects to a new class in migrate"
         )
+    is_plain_sprite = sprites.is_plain_sprite(kind, stored)
+    if is_plain_sprite:
+        stored = sprites.renamed(kind, stored)
     form = Form(kind, kind.codec if stored.codec else None, stored.attributes)
     names = _kept_attributes(form) + _new_attributes(form, stored)
+    if is_plain_sprite:
+        form.convert = sprites.convert_groups
+        unset = [name for name in sprites.PRIVATE_NAMES.values() if name not in names]
+        form.defaults |= dict.fromkeys(unset, type(None))
+        form.lacking = [name for name in form.lacking if name not in unset]
+        names += unset
+    elif sprites.is_plain_ordered_group(kind, stored):
+        form.convert = sprites.convert_order
     form.names = tuple(name for name in names if name not in kind.tuple_fields)
     form.is_verbatim = form.names == form.stored and not form.defaults
     for entry in kind.rebuilds:

@@ -149,6 +149,8 @@ class _Reader:
         objects = self._objects
         assembly = Assembly(self._catalog, objects, self._nodes, self._contents, self._deadline)
         assembly.run(self._static_weights)
+        if any(isinstance(form, Form) and form.convert for form in forms.values()):
+            self._convert_sprites()
         numbers = {id(objects[row]): number for number, row in self._shared_rows.items()}
         unfinished = [(objects[row], form) for row, form in self._unfinished]
         root = objects[0] if objects else root
@@ -161,6 +163,13 @@ class _Reader:
             self._deadline.restart()
             assembly.verify()
         return loaded
+
+    def _convert_sprites(self) -> None:
+        with self._deadline.enforced():
+            for row, node in self._nodes.items():
+                self._deadline.check()
+                if node.form.convert is not None and node.form.kind.dict_of is not None:
+                    node.form.convert(node.form.kind.dict_of(self._objects[row]))
 
     def _static_weights(self) -> dict[int, Weight]:
         if self._static is None or self._static.weights is None:
