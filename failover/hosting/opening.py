@@ -119,9 +119,11 @@ async def open_hosting(game_id: str, **options: Any) -> AsyncIterator[Hosting]:
         yield hosting
 
 
-def saved_games(game_id: str, *, version: int = 1, given_up: bool = False) -> list[SavedRoom]:
+def saved_games(
+    game_id: str, *, version: int = 1, given_up: bool = False, everything: bool = False
+) -> list[SavedRoom]:
     """Return the games that this computer can resume, newest first. Pass one as `code`; see `saved_rooms`."""
-    return saved_rooms(_listing_class(game_id, version=version), given_up=given_up)
+    return saved_rooms(_listing_class(game_id, version=version), given_up=given_up, everything=everything)
 
 
 def list_games(game_id: str, seconds: float = 1.0) -> tuple[ListedGame, ...]:

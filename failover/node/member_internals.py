@@ -54,6 +54,11 @@ class MemberInternals:
         self._parts = member._parts
 
     @property
+    def private_key(self) -> bytes:
+        """The secret half of the member's id."""
+        return self._parts.startup.identity.private_key
+
+    @property
     def status_changed(self) -> Signal:
         """See `Lifecycle.status_changed`."""
         return self._parts.lifecycle.status_changed

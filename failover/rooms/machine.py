@@ -52,7 +52,9 @@ class RoomMachine:
     waits_for_former_members = True
     searches_for_game = True
 
-    def __init__(self, schema: Schema, on_bug: OnBug = log_bug) -> None:
+    def __init__(self, schema: Schema, on_bug: OnBug = log_bug, *, former_key: bytes = b"") -> None:
+        self._former_key = former_key
+        """See `Application.former_key`."""
         self._schema = schema
         self._game = schema.game
         self.application_id = self._game.id

@@ -120,7 +120,8 @@ def join_room[View, Lobby = Any, Live = Any](
         Unreachable: No room responded. The message names the likely cause, such as a missing relay.
         StorageInUse: This player already has the room open on this computer.
         WrongVersion: This player's saved room is from a newer `Game.version`, or does not fit the rules.
-        StorageCorrupt, StorageCopied: This player's saved room cannot be used.
+        StorageCorrupt: This player's saved room is damaged, and no running game could replace it.
+        StorageCopied: This player's saved room is a copy or an old backup.
         BadAddress: `relay` is not a valid name.
         BadTicket: `code` is neither a code nor a ticket. All these errors are `FailoverError`s, and have a
             message that you can show to the player.
@@ -150,6 +151,7 @@ def resume_room[View, Lobby = Any, Live = Any](
     Raises:
         StorageInUse: The room is already open on this computer.
         WrongVersion: The saved room does not fit the rules. It is left unchanged.
+        StorageCorrupt: The saved room is damaged, and no running game could replace it.
     """
     if not isinstance(saved, SavedRoom):
         raise UsageError(f"saved must be an item from saved_rooms(), got {saved!r}")

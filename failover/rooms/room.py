@@ -531,7 +531,7 @@ class Room[View, Lobby = Any, Live = Any]:
         """Give up the seat for good, close the room, and delete its saved copy.
 
         If the others cannot confirm this, they may need the copy in order to resume, so it is only hidden from
-        `saved_rooms`.
+        `saved_rooms`, and deleted after a year.
         """
         self._close(True)
 

@@ -1,10 +1,12 @@
 """Manages the saved rooms in the user's data directory.
 
 Each room has a storage file, `NAME.db`, and a summary, `NAME.json`, so that menus can list rooms without opening
-them. An empty file, `NAME.hidden`, keeps a room out of those menus.
+them. A summary that is lost is rebuilt from the storage file.
 
-Other players may be unable to resume without this copy, which can hold the only vote and the latest moves. So a
-room that has expired, or that the player left without the others' confirmation, is only hidden at first.
+Only a room that has ended, or that the player has left, ever expires. Other players may be unable to resume
+without this copy, which can hold the only vote and the latest moves. So a room that the player left without their
+confirmation is only hidden at first, by the file `NAME.hidden`. Releases up to 0.7.0 wrote an empty one, and also
+did so for a room that was merely unused, so an empty one means nothing.
 
 A game that the player gave up is an archive, `NAME.db.*.archive`. It outlasts the room, together with the
 summary, and becomes a room of its own when it is resumed.
@@ -19,15 +21,16 @@ import re
 import secrets
 import time
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import platformdirs
 
-from failover import StorageFailed
+from failover import FailoverError, StorageFailed, StorageInUse
 from failover.logs import player_logger
-from failover.node.bootstrap.archives import Archive, archives_in
+from failover.node.bootstrap.archives import Archive, archives_in, delete_archive
+from failover.rooms import salvage
 from failover.rooms.codes import TICKET_PREFIX, key_of
 from failover.rooms.game import Game
 from failover.rooms.rules.schema import schema_of
@@ -37,7 +40,10 @@ log = player_logger()
 
 RECENT_S = 86_400
 LISTED_S = 30 * 86_400
+"""How long a game that has ended is listed after its last use."""
 HIDDEN_S = 365 * 86_400
+"""How long a game that has ended, or that the player has left, is kept after its last use."""
+UNKNOWN_NAME = "Unknown player"
 ORPHANS_MAX = 16
 """How many archives are kept for each game after their rooms have been deleted."""
 FOLDER_VARIABLE = "FAILOVER_ROOMS"
@@ -61,6 +67,31 @@ class SavedRoom:
     """Whether resuming only shows a result: a script has ended the game, or a match without a lobby is over."""
     played_at: float | None = None
     """When the room last had a host, if it has since been opened without finding one."""
+    kind: Literal["saved", "given up", "left", "damaged", "newer"] = "saved"
+    """The default list has only "saved" rooms. "newer" means that the room has a later `Game.version`."""
+    may_be_needed: bool = False
+    """Whether other computers were in the game. They may need this copy to resume with all of the moves."""
+
+    def delete(self) -> None:
+        """Delete this copy for good. The other players are not notified, so they may wait for this one.
+
+        Raises:
+            StorageInUse: The room is open on this computer.
+            StorageFailed: The file cannot be deleted.
+        """
+        if is_locked(self.path):
+            raise StorageInUse("This game is open on this computer. Close it before you delete it.")
+        archive = _archive_at(self.path)
+        try:
+            self.path.unlink(missing_ok=True)
+        except OSError as error:
+            raise StorageFailed(f"cannot delete {self.path}: {error.strerror}") from None
+        if self.path.suffix == ".db":
+            delete(self.path)
+        elif archive is not None:
+            delete_archive(archive)
+            if not archive.storage.exists():
+                delete(archive.storage)
 
     def was_interrupted(self) -> bool:
         """Return whether the room was played in the last 24 hours, has not ended, and is not open now."""
@@ -96,6 +127,14 @@ class Summary:
     """Whether the match is over, and no lobby holds its result for the next one."""
     played_at: float | None = None
     """See `SavedRoom`. The files' times cannot show this, because opening the room changes them."""
+    has_peers: bool | None = None
+    """Whether other computers were in the room, or None if an older release wrote the summary."""
+    private_key: str = field(default="", repr=False)
+    """The member's key, in hex. If the storage file is damaged, this proves whose seat it was; see `salvage`."""
+    former_key: str = field(default="", repr=False)
+    """The `private_key` of the damaged room that this one replaces, until that member has left the cluster."""
+    is_damaged: bool = False
+    """Whether the storage file is known to be unusable, and is kept only in case it can be repaired."""
 
     @property
     def has_ended(self) -> bool:
@@ -117,12 +156,11 @@ class Summary:
         return replace(self, constants=constants, had_other_constants=had_others, may_predate_constants=False)
 
 
-def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedRoom]:
+def saved_rooms(game: type[Game[Any]], *, given_up: bool = False, everything: bool = False) -> list[SavedRoom]:
     """Return this game's rooms that can be resumed on this computer, newest first.
 
     The list includes rooms that an earlier `Game.version` saved, and rooms that another process has open. A room
-    drops out when the player leaves it, or after 30 days without use. In case the other players still need this
-    copy, `join_room` can reopen it for another year, unless they have confirmed that the player left.
+    drops out only when the player leaves or deletes it, or 30 days after the last use of a game that has ended.
 
     The rooms are kept in the user's data directory, or in the folder that the environment variable
     `FAILOVER_ROOMS` names.
@@ -132,15 +170,29 @@ def saved_rooms(game: type[Game[Any]], *, given_up: bool = False) -> list[SavedR
         given_up: List the copies with moves that were given up for another copy instead, as with `Room.rejoin`,
             and those from which the player was kicked. Resuming one turns it into an ordinary saved room, with a
             new code.
+        everything: List every copy on this computer, for a screen that can delete them; see `SavedRoom.kind`.
     """
     schema_of(game)
-    if given_up:
+    if given_up and not everything:
         return _given_up_rooms(game)
-    return [
-        SavedRoom(path, summary.name, summary.players, summary.code, used_at, summary.has_ended, summary.played_at)
-        for used_at, path, summary in all_rooms(game)
-        if summary.version <= game.version and not _marker(path).exists()
-    ]
+    rooms = [_saved_room(game, path, summary, used_at) for used_at, path, summary in all_rooms(game)]
+    if everything:
+        return sorted(rooms + _given_up_rooms(game), key=lambda room: room.saved_at, reverse=True)
+    oldest = time.time() - LISTED_S
+    return [each for each in rooms if each.kind == "saved" and (not each.has_ended or each.saved_at > oldest)]
+
+
+def _saved_room(game: type[Game[Any]], path: Path, summary: Summary, used_at: float) -> SavedRoom:
+    room = SavedRoom(
+        path, summary.name, summary.players, summary.code, used_at, summary.has_ended, summary.played_at
+    )
+    if summary.is_damaged:
+        return replace(room, kind="damaged")
+    has_peers = len(summary.players) != 1 if summary.has_peers is None else summary.has_peers
+    room = replace(room, may_be_needed=has_peers and not summary.has_ended)
+    if summary.version > game.version:
+        return replace(room, kind="newer")
+    return replace(room, kind="left") if _was_left(path) else room
 
 
 def _given_up_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
@@ -149,9 +201,8 @@ def _given_up_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
         summary = read_summary(archive.storage)
         if summary is not None and summary.version <= game.version:
             with suppress(OSError):  # another process resumed the archive meanwhile
-                rooms.append(
-                    SavedRoom(archive.path, summary.name, summary.players, "", archive.path.stat().st_mtime)
-                )
+                saved_at = archive.path.stat().st_mtime
+                rooms.append(SavedRoom(archive.path, summary.name, summary.players, "", saved_at, kind="given up"))
     return sorted(rooms, key=lambda room: room.saved_at, reverse=True)
 
 
@@ -190,9 +241,27 @@ def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[flo
     rooms = []
     for path in _folder(game, root).glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
-            if (summary := read_summary(path)) is not None:
+            if (summary := read_summary(path) or _rebuild_summary(game, path)) is not None:
                 rooms.append((last_use(path), path, summary))
     return sorted(rooms, key=lambda room: room[:2], reverse=True)
+
+
+def _rebuild_summary(game: type[Game[Any]], path: Path) -> Summary | None:
+    """Replace a lost summary. Return None if the file is in use, or is only what a failed join has left behind."""
+    had_summary = path.with_suffix(".json").exists()
+    if is_locked(path) or not (had_summary or path.stat().st_size):
+        return None
+    try:
+        found = salvage.read_seat(schema_of(game), path)
+    except StorageInUse:
+        return None
+    except FailoverError:
+        return Summary(game.version, UNKNOWN_NAME)  # resuming it reports the problem, and names the file
+    if found is None:
+        return Summary(game.version, UNKNOWN_NAME) if had_summary else None
+    summary = Summary(found.version, found.name, found.players, has_peers=found.has_peers)
+    write_summary(path, summary)
+    return summary
 
 
 def read_summary(path: Path) -> Summary | None:
@@ -214,6 +283,10 @@ def read_summary(path: Path) -> Summary | None:
             ending=str(values.get("ending", "")),
             is_over=bool(values.get("is_over")),
             played_at=float(values.get("played_at") or 0) or None,
+            has_peers=values.get("has_peers"),
+            private_key=bytes.fromhex(values.get("private_key", "")).hex(),
+            former_key=bytes.fromhex(values.get("former_key", "")).hex(),
+            is_damaged=bool(values.get("is_damaged")),
         )
     return None
 
@@ -234,7 +307,7 @@ def _summary_of_archive(archive: Archive) -> Summary | None:
 
 
 def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
-    """Return the path for a new room's storage file, and hide or delete the game's expired rooms."""
+    """Return the path for a new room's storage file, and delete the game's expired rooms."""
     folder = _folder(game, root)
     try:
         folder.mkdir(parents=True, exist_ok=True)
@@ -242,12 +315,14 @@ def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
         raise StorageFailed(f"cannot save games: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
     for path in folder.glob("*.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
-            unused_s = time.time() - last_use(path)
-            if unused_s > (HIDDEN_S if path.with_suffix(".json").exists() else LISTED_S):
+            if time.time() - last_use(path) > HIDDEN_S and _can_expire(path) and not is_locked(path):
                 delete(path)
-            elif unused_s > LISTED_S:
-                set_hidden(path, True)
     return _unused_path(folder)
+
+
+def _can_expire(path: Path) -> bool:
+    summary = read_summary(path)
+    return _was_left(path) or (summary is not None and summary.has_ended)
 
 
 def _unused_path(folder: Path) -> Path:
@@ -270,23 +345,22 @@ def write_summary(path: Path, summary: Summary) -> bool:
     return True
 
 
-def set_hidden(path: Path, is_hidden: bool) -> None:
-    """Remove a room from `saved_rooms`, or put it back."""
+def set_left(path: Path, has_left: bool) -> None:
+    """Remove a room from `saved_rooms` and let it expire, or undo that."""
     try:
-        if not is_hidden:
+        if has_left:
+            _marker(path).write_bytes(b"left\n")
+        else:
             _marker(path).unlink(missing_ok=True)
-        elif not _marker(path).exists():  # touching the file again would postpone the room's deletion
-            _marker(path).touch()
     except OSError as error:
         log.warning("cannot update the list of saved games: %s", error)
 
 
 def delete(path: Path) -> None:
-    """Delete a room, but not the games that were given up in it.
-
-    A file that cannot be deleted now is deleted when it expires.
-    """
+    """Delete a room, but not the games that were given up in it."""
     _delete_files(path)
+    if path.exists():  # another program has it open, so let it expire
+        set_left(path, True)
     orphans = [each for each in _played_archives(path.parent) if not each.storage.exists()]
     with suppress(OSError):  # another process is deleting them too
         orphans.sort(key=lambda each: each.path.stat().st_mtime)
@@ -309,13 +383,20 @@ def _marker(path: Path) -> Path:
     return path.with_suffix(".hidden")
 
 
+def _was_left(path: Path) -> bool:
+    try:
+        return _marker(path).stat().st_size > 0
+    except OSError:
+        return False
+
+
 def _files(path: Path) -> list[Path]:
     return list(path.parent.glob(f"{path.stem}.*"))
 
 
 def last_use(path: Path) -> float:
     """Return when a room was last open. Raises OSError or ValueError if it has been deleted."""
-    return max(file.stat().st_mtime for file in _files(path))
+    return max(file.stat().st_mtime for file in _files(path) if file != _marker(path))
 
 
 def rooms_folder() -> Path:

@@ -8,9 +8,10 @@ message that could be lost. The host removes the item before it appends the admi
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import re
-from dataclasses import replace
+from dataclasses import field, replace
 
 from failover.errors import UsageError
 from failover.ids import immutable
@@ -20,7 +21,7 @@ from failover.state.state_machine import StateMachine
 
 APPLICATION_ID_SIZE_MAX = 100
 _APPLICATION_ID = re.compile(rf"[!-~]{{1,{APPLICATION_ID_SIZE_MAX}}}")
-_DESCRIPTION = re.compile(r"application=([0-9a-f]*) state=([0-9a-f]*)")
+_DESCRIPTION = re.compile(r"application=([0-9a-f]*) state=([0-9a-f]*)(?: key=([0-9A-Za-z+/]{43}=))?")
 
 
 @immutable
@@ -31,6 +32,8 @@ class Application:
     """The hash of `application_id`, or "" if the state machine has none."""
     state_hash: str
     """The hash of the initial state's digest, or "" if the state machine provides no usable digest."""
+    former_key: bytes = field(default=b"", repr=False)
+    """The private key of a member whose storage is damaged, and whose place the joiner asks for, or b""."""
 
     @classmethod
     def of(cls, machine: StateMachine) -> Application:
@@ -39,17 +42,22 @@ class Application:
             state_hash = _short_hash(machine.digest())
         except Exception:  # `open_member` has already logged a warning about the defective method
             state_hash = ""
-        return cls(_short_hash(application_id_of(machine).encode()), state_hash)
+        return cls(
+            _short_hash(application_id_of(machine).encode()), state_hash, getattr(machine, "_former_key", b"")
+        )
 
     @classmethod
     def claimed_in(cls, addresses: tuple[str, ...]) -> Application | None:
         """Return the description in a joiner's address list, or None if its library is too old to send one."""
         found = _DESCRIPTION.match(addresses[-1]) if addresses else None
-        return cls(found[1], found[2]) if found else None
+        return cls(found[1], found[2], base64.b64decode(found[3] or "")) if found else None
 
     def appended_to(self, addresses: tuple[str, ...]) -> tuple[str, ...]:
         """Return the address list for a join request: `addresses`, followed by this description."""
-        return (*addresses[: ADDRESSES_MAX - 1], f"application={self.id_hash} state={self.state_hash}")
+        description = f"application={self.id_hash} state={self.state_hash}"
+        if self.former_key:
+            description += f" key={base64.b64encode(self.former_key).decode()}"  # hex would exceed the size limit
+        return (*addresses[: ADDRESSES_MAX - 1], description)
 
 
 def without_description(info: MemberInfo) -> MemberInfo:

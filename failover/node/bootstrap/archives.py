@@ -132,8 +132,14 @@ def delete_oldest(storage: Path) -> None:
     for archive in (*played[:-PLAYED_MAX], *idle[:-IDLE_MAX]):
         with suppress(FailoverError, OSError):  # the file is in use or protected, and the next rejoin tries again
             if _is_unused(archive.path):
-                for suffix in (".jsonl", ".snapshot", ".keep", ".archive"):
-                    archive.path.with_suffix(suffix).unlink(missing_ok=True)
+                delete_archive(archive)
+
+
+def delete_archive(archive: Archive) -> None:
+    """Delete an archive and the files that go with it, as far as they can be deleted."""
+    with suppress(OSError):
+        for suffix in (".jsonl", ".snapshot", ".keep", ".archive"):
+            archive.path.with_suffix(suffix).unlink(missing_ok=True)
 
 
 def _is_unused(path: Path) -> bool:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import logging
 
+from failover.ids import SecretKey
+from failover.net.crypto.noise import public_key
 from failover.node.runtime.context import NodeContext
 from failover.state.application import Application, max_members_of
 from failover.state.log_records import MemberInfo
@@ -45,16 +47,29 @@ def refusal_reason(context: NodeContext, joiner: MemberInfo, wrong_version: str 
     """
     replica, name, versions = context.replica, joiner.sanitized().name, joiner.versions
     try:
-        return (
+        reason = (
             _ask(replica.machine, "refuse_joiner", name, versions.oldest, versions.newest)
             or wrong_version
             or (DIFFERENT_START if replica.application_id and starts_differently(replica, joiner) else None)
-            or _ask(replica.machine, "refuse_join")
-            or _lack_of_space(context)
         )
+        if reason or _replaces_member(replica, joiner):
+            return reason
+        return _ask(replica.machine, "refuse_join") or _lack_of_space(context)
     except Exception:
         log.exception("refusing %s because refuse_join or max_members failed", name)
         return "The game could not admit you because of an error on the host."
+
+
+def _replaces_member(replica: Replica, joiner: MemberInfo) -> bool:
+    """Return whether the joiner has the private key of a member, and so needs no place of its own."""
+    claimed = Application.claimed_in(joiner.addresses)
+    if claimed is None or not claimed.former_key or not hasattr(replica.machine, "_former_key"):
+        return False
+    assert replica.cluster_info is not None
+    return public_key(SecretKey(claimed.former_key)) in {
+        *replica.cluster_info.members,
+        *replica.cluster_info.former,
+    }
 
 
 def starts_differently(replica: Replica, joiner: MemberInfo) -> bool:

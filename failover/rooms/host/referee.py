@@ -7,6 +7,8 @@ from dataclasses import replace
 from functools import partial
 from typing import assert_never
 
+from failover.ids import SecretKey
+from failover.net.crypto.noise import public_key
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.host import claims, guests, seating
 from failover.rooms.host.draft import Draft, Pace
@@ -107,6 +109,10 @@ class Referee:
                 return guests.run_once(draft, command, partial(self._dispatch, draft))
             case commands.GuestJoin():
                 return guests.join(draft, command)
+            case commands.Reclaim():
+                if sender is None or sender in draft.room.guests:
+                    raise InvalidMove(MALFORMED)
+                seating.replace_member(draft, public_key(SecretKey(command.private_key)), sender)
             case commands.Tick():
                 pass
             case commands.Malformed():

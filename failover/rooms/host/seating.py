@@ -42,6 +42,19 @@ def remove(draft: Draft, player: Player) -> None:
     draft.notify_game("on_leave", player.seat)
 
 
+def replace_member(draft: Draft, former_id: bytes, new_id: bytes) -> None:
+    """Give a person's place to a member that has yet to enter. To the game's hooks, the person only reconnects."""
+    room = draft.room
+    if room.find(former_id) is None or room.find(new_id) is not None:
+        return
+
+    def renamed(people: Sequence[Player]) -> list[Player]:
+        return [replace(each, id=new_id) if each.id == former_id else each for each in people]
+
+    watchers = tuple(new_id if each == former_id else each for each in room.watchers)
+    draft.room = replace(room, watchers=watchers).seated(renamed(room.players), renamed(room.spectators))
+
+
 def update_members(draft: Draft, people: Sequence[Presence]) -> None:
     """Make the room's people match the host's list."""
     listed = {each.id for each in people}

@@ -39,7 +39,7 @@ from failover.rooms.player.outbox import MUST_UPDATE, Outbox
 from failover.rooms.player.publisher import Publisher
 from failover.rooms.player.requests import send_command
 from failover.rooms.player.seat_requests import SeatRequests
-from failover.rooms.protocol.commands import Tick, WatcherTick
+from failover.rooms.protocol.commands import Reclaim, Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
@@ -51,6 +51,10 @@ from failover.rooms.stream.receiver import StateReceiver
 ENTRY_RETRY_S = 0.05
 REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
+HOST_CANNOT_RECLAIM = (
+    "Your saved game is damaged, and the host's copy of the game is too old to give your seat back. Ask the host "
+    "to update, or delete the saved game to join as a new player."
+)
 
 MemberTask = Callable[[Member[RoomView]], Awaitable[object]]
 
@@ -100,6 +104,8 @@ class Link:
 
         self.name = name
         """The player's name as the others see it. `Arrival` sets this before it opens the first member."""
+        self.former_key = b""
+        """See `Summary.former_key`. `Arrival` sets this too."""
         self._plays = plays
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
@@ -221,6 +227,11 @@ class Link:
     async def _enter(self) -> bool:
         """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
         member = self._member
+        if self.former_key:
+            outcome = await send_command(member, Reclaim(self.former_key))
+            if outcome.error and member.state.room.find(self.id) is None:
+                self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
+                return False
         while True:
             outcome = await send_command(member, Tick() if self._plays else WatcherTick())
             if member.state.room.find(self.id) is not None:

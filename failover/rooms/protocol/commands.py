@@ -9,7 +9,7 @@ The sender is not part of a command. The cluster authenticates it, and `Referee`
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple, assert_never
 
 from failover import MalformedBytes
@@ -22,6 +22,7 @@ TICK_S = 1.0
 
 A new host resumes the clock from the last log entry, so a host migration extends a timer by at most this much.
 """
+KEY_SIZE = 32
 MALFORMED = "The command is malformed."
 
 
@@ -75,6 +76,14 @@ class Tick:
 @dataclass(frozen=True)
 class WatcherTick:
     """The first request of a member whose player wants no seat."""
+
+
+@dataclass(frozen=True)
+class Reclaim:
+    """Precedes the first request of a member that replaces a damaged one, and gives it that member's place."""
+
+    private_key: bytes = field(repr=False)
+    """The key of the damaged member. Its id is the public key, so no other person can send this."""
 
 
 # --- from an owner ---
@@ -232,7 +241,7 @@ OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
 PlayerCommand = Move | Ready | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
 """The commands whose sender must be in the room."""
 HostCommand = Members | Enter | Absent | Expire | BotMove
-Command = PlayerCommand | HostCommand | Batch | Tick | GuestJoin | GuestCall | Malformed
+Command = PlayerCommand | HostCommand | Batch | Tick | Reclaim | GuestJoin | GuestCall | Malformed
 
 _PEOPLE = Converter(tuple[Presence, ...], "members")
 
@@ -278,6 +287,8 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["tick"]
         case WatcherTick():
             return ["tick", "watch"]
+        case Reclaim():
+            return ["reclaim", command.private_key]
         case Start():
             return ["start"]
         case ListRoom():
@@ -330,6 +341,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Tick()
         case ["tick", "watch"]:
             return WatcherTick()
+        case ["reclaim", bytes(private_key)] if len(private_key) == KEY_SIZE:
+            return Reclaim(private_key)
         case ["start"]:
             return Start()
         case ["list"]:

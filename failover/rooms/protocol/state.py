@@ -220,6 +220,10 @@ class RoomState:
         """Return the phone whose token has this hash, if it has ever lost a seat to another one."""
         return next((each for each in self.former_phones if each.guest.token_hash == token_hash), None)
 
+    def has_other_computers(self, me: bytes) -> bool:
+        """Return whether anyone else is in the room at a computer, connected or not."""
+        return any(each.id != me and not each.is_guest for each in self.people)
+
     def is_away(self, player: Player) -> bool:
         """See `GameContext.is_away`."""
         return not player.is_connected and player.id in self.away

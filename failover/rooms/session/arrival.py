@@ -2,6 +2,7 @@
 
 A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back. A
 saved room opens without waiting for the network, and `way_back` then finds the game that the player has asked for.
+If that file is damaged, a new member takes over its seat in the running game; see `salvage`.
 """
 
 from __future__ import annotations
@@ -17,8 +18,10 @@ import trio
 import failover
 from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
 from failover.encoding.displayed_text import displayed_name
+from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import renew_ticket
-from failover.rooms import codes, saved
+from failover.rooms import codes, salvage, saved
+from failover.rooms.events import MoveRejected
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX, version_refusal
@@ -76,7 +79,7 @@ class Arrival:
             await self._check_saved(room.path)
         path = saved.unarchived(self._game, room)
         summary = saved.read_summary(path) or Summary(self._game.version, room.name)
-        return await self._open_saved(path, summary, None)
+        return await self._open_or_replace(path, summary, summary.code)
 
     async def _join(self, code: str) -> Opened:
         own_rooms = self._own_rooms()
@@ -87,7 +90,7 @@ class Arrival:
                 if summary.was_refused:  # joining that game takes a new key, which only `open_session` can arrange
                     with suppress(failover.Unreachable):
                         return await self._join_with_ticket(await self._look_up(code, {}), own_rooms)
-                return await self._open_saved(path, summary, None)
+                return await self._open_or_replace(path, summary, code)
         ticket = await self._look_up(code, own_rooms)
         return await self._join_with_ticket(ticket, own_rooms)
 
@@ -101,7 +104,7 @@ class Arrival:
         found = [
             (codes.name_distance(name, summary.name), path, summary)
             for _, path, summary in saved.all_rooms(self._game, self._options.runtime.rooms_folder)
-            if codes.is_same_name(summary.name, name) and path not in self._seatless
+            if codes.is_same_name(summary.name, name) and path not in self._seatless and not summary.is_damaged
         ]
         own_rooms = {}
         for distance, path, summary in sorted(found, key=lambda each: each[0]):
@@ -137,10 +140,50 @@ class Arrival:
                 pass  # an unfinished join or rejoin was refused, which a new key may not be
             except BadTicket:
                 pass  # the ticket is for another room
-            except StorageInUse, StorageCorrupt, StorageCopied:
+            except StorageCorrupt:
+                if is_target:
+                    return await self._replace_damaged(path, summary, ticket)
+            except StorageInUse, StorageCopied:
                 if is_target:
                     raise
         return await self._join_as_newcomer(ticket)
+
+    async def _open_or_replace(self, path: Path, summary: Summary, code: str) -> Opened:
+        try:
+            return await self._open_saved(path, summary, None)
+        except StorageCorrupt:
+            return await self._replace_damaged(path, summary, code)
+
+    async def _replace_damaged(self, path: Path, summary: Summary, code: str) -> Opened:
+        """Join the game to which a code or ticket leads, in the seat of a saved room whose file is damaged."""
+        problem = f"{_describe(summary)} is damaged. Its file is kept as {path}."
+        if summary.has_peers is False:
+            raise StorageCorrupt(f"{problem} No other computer has a copy of this game.")
+        key = bytes.fromhex(summary.private_key) or salvage.find_private_key(path)
+        if not key or not summary.identifies_room or summary.is_damaged:
+            saved.write_summary(path, replace(summary, is_damaged=True))
+            raise StorageCorrupt(
+                f"{problem} To join as a new player, enter the game's code. If the game is full, ask its owner to "
+                "remove your old seat first."
+            )
+        try:
+            ticket = code if codes.is_ticket(code) else await self._look_up(code, {})
+            if codes.key_of(ticket) not in summary.keys:  # another game must not learn the key
+                raise failover.Unreachable("the code now leads to another game")
+            self._link.former_key = key
+            opened = await self._join_as_newcomer(ticket)
+        except failover.Unreachable as error:
+            raise StorageCorrupt(
+                f"{problem} To get your seat back, ask another player to open the game, and to continue without "
+                "you if it is paused. Then enter the code that their screen shows."
+            ) from error
+        except NotAdmitted as error:
+            raise NotAdmitted(f"{problem} {error}") from error
+        saved.write_summary(path, replace(summary, private_key=key.hex()))  # `WayBack` finds the room by this
+        opened.slot.update(summary.keys)
+        notice = f"{problem} You now have a new copy from the other players."
+        self._link.notifier.announce(MoveRejected("rejoin", notice))
+        return opened
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S
@@ -181,10 +224,11 @@ class Arrival:
             raise
         summary = Summary(version, self._link.name, constants=self._options.schema.codec.constants_digest)
         summary = summary.with_keys(codes.key_of(self._options.code or ""))
-        return Opened(member, self._new_slot(path, summary, ticket), was_saved=False, ticket=ticket)
+        summary = replace(summary, former_key=self._link.former_key.hex())
+        return Opened(member, self._new_slot(member, path, summary, ticket), was_saved=False, ticket=ticket)
 
     async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
-        room = f"{summary.name}'s saved room {summary.code}".strip()
+        room = _describe(summary)
         if summary.version > self._game.version:
             raise failover.WrongVersion(
                 f"{room} was last played with version {summary.version} of the game, but this is version "
@@ -193,7 +237,10 @@ class Arrival:
         self._link.name = displayed_name(summary.name)
         with suppress(OSError, ValueError):
             summary = replace(summary, played_at=summary.played_at or saved.last_use(path))
+        salvage.keep_damaged_log(path)
         try:
+            if summary.is_damaged or salvage.is_emptied(self._options.runtime.storage_at(path)):
+                raise StorageCorrupt(f"{path} has lost its contents")
             await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
@@ -201,18 +248,17 @@ class Arrival:
                 f"This room is already open on this computer, as {summary.name}. Switch to that game, close it "
                 "first, or play under another name."
             ) from error
-        except StorageCorrupt as error:
-            raise StorageCorrupt(f"{room} is damaged. To join as a new player, delete {path}") from error
         except StorageCopied as error:
             raise StorageCopied(
                 f"{room} is a copy or an old backup, or was moved to another drive and back. If it was only "
                 f"moved, open it once on that drive, by setting {saved.FOLDER_VARIABLE}. To join as a new player, "
                 f"delete {path}"
             ) from error
-        saved.set_hidden(path, False)
+        saved.set_left(path, False)
+        self._link.former_key = bytes.fromhex(summary.former_key)
         self._link.connectivity.set_ending(summary.ending)
         # The typed code is not recorded, because its game may yet turn this key away.
-        return Opened(member, self._new_slot(path, summary, ticket), was_saved=True, ticket=ticket)
+        return Opened(member, self._new_slot(member, path, summary, ticket), was_saved=True, ticket=ticket)
 
     async def _check_saved(
         self, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
@@ -223,9 +269,14 @@ class Arrival:
             may_predate = summary is not None and summary.may_predate_constants
             await self._options.extension.check_saved(world, may_predate_constants=may_predate)
 
-    def _new_slot(self, path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
+    def _new_slot(self, member: Member[RoomView], path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
+        summary = replace(summary, private_key=MemberInternals(member).private_key.hex())
         summary = summary.with_keys(codes.key_of(ticket or ""))
         return SaveSlot(path, summary, self._link, self._options)
+
+
+def _describe(summary: Summary) -> str:
+    return f"{summary.name}'s saved room {summary.code}".strip()
 
 
 def _newcomer_name(typed: object) -> str:

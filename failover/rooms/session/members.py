@@ -37,6 +37,7 @@ async def open_room_member(
         path,
         ticket=ticket,
         create=create,
+        former_key=link.former_key,
         serve=partial(_serve_room, options, link, path),
         name=link.name,
         **options.for_member(),

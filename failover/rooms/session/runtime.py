@@ -39,10 +39,10 @@ class Runtime:
         return path
 
     def open_member(
-        self, schema: Schema, path: Path, /, **options: Any
+        self, schema: Schema, path: Path, /, *, former_key: bytes, **options: Any
     ) -> AbstractAsyncContextManager[Member[RoomView]]:
         """Open a member with a new state machine."""
-        return failover.open_member(RoomMachine(schema), storage=path, **options)
+        return failover.open_member(RoomMachine(schema, former_key=former_key), storage=path, **options)
 
     def new_gateway(
         self, schema: Schema, surroundings: Surroundings, options: Mapping[str, Any]

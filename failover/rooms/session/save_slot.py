@@ -51,6 +51,7 @@ class SaveSlot:
             players = tuple(each.name for each in latest.room.players if not each.has_left)
             is_over = latest.room.phase == "over" and not self._has_lobby
             summary = replace(summary, version=self._game_version, players=players, is_over=is_over)
+            summary = replace(summary, has_peers=latest.room.has_other_computers(self._link.id))
             # The next opening must read the world as this one does, even if the server never saves it again.
             if self._extension.is_from_peer():
                 summary = summary.with_constants(self._constants)
@@ -66,7 +67,7 @@ class SaveSlot:
         saved_inputs = None
         while True:
             latest = link.publisher.latest
-            room = (latest.room.players, latest.room.phase) if latest else None
+            room = (latest.room.players, latest.room.spectators, latest.room.phase) if latest else None
             status = link.connectivity.ending, link.connectivity.host is None
             is_from_peer = latest is None or self._extension.is_from_peer()
             link.publisher.reports_saves = not is_from_peer
@@ -82,9 +83,14 @@ class SaveSlot:
             self.summary = replace(self.summary, was_refused=True)
             self._is_written = saved.write_summary(self.path, self.summary)
 
+    def forget_former_key(self) -> None:
+        """Clear `Summary.former_key`."""
+        self.summary = replace(self.summary, former_key="")
+        self._is_written = saved.write_summary(self.path, self.summary)
+
     def hide(self) -> None:
         """Remove the room from `saved_rooms`, but keep it for the other players."""
-        saved.set_hidden(self.path, True)
+        saved.set_left(self.path, True)
 
     def archive(self, options: RoomOptions) -> None:
         """Turn the room into a game that was given up, once its member is closed. A failure keeps the room."""

@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+from dataclasses import replace
+
 import trio
 
-from failover import Member
+from failover import FailoverError, Member, MemberId, Refused
+from failover.ids import SecretKey
+from failover.net.crypto.noise import public_key
 from failover.node.recovery.forks.game_search import POLL_S, GameSearch, code_of, search_of
-from failover.rooms import codes
-from failover.rooms.player.link import Link
+from failover.rooms import codes, saved
+from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session.arrival import Opened
 from failover.rooms.session.options import RoomOptions
@@ -54,8 +59,28 @@ class WayBack:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(search.run)
             nursery.start_soon(self._report_resolution, search)
+            nursery.start_soon(self._retire_damaged_room, member)
             await self._follow_ticket(search)
             await search.keep_looking_up(self._code, lambda: self._slot.summary.code)
+
+    async def _retire_damaged_room(self, member: Member[RoomView]) -> None:
+        """Once this member has the seat of a damaged one, make sure that the latter never runs or votes again."""
+        link = self._link
+        key = link.former_key
+        if not key:
+            return
+        await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
+        if link.state is not LinkState.ENTERED:
+            return
+        for path in self._slot.path.parent.glob("*.db"):
+            summary = saved.read_summary(path)
+            if summary is not None and summary.private_key == key.hex():
+                saved.write_summary(path, replace(summary, is_damaged=True))
+        with suppress(FailoverError):  # the next opening tries again
+            with suppress(Refused):  # it has already been removed
+                await member.remove(MemberId(public_key(SecretKey(key))))
+            link.former_key = b""
+            self._slot.forget_former_key()
 
     async def _follow_ticket(self, search: GameSearch) -> None:
         if self._ticket is not None:

@@ -248,3 +248,6 @@ async def test_the_games_of_deleted_rooms_are_bounded(party, monkeypatch, rooms_
             await laptop.close()
     [kept] = saved_rooms(Diary, given_up=True)
     assert sorted(each.suffix for each in kept.path.parent.iterdir()) == [".archive", ".json"]
+    assert saved_rooms(Diary, everything=True) == [kept]
+    kept.delete()
+    assert list(kept.path.parent.iterdir()) == []

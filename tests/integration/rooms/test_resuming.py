@@ -11,10 +11,10 @@ import pytest
 import trio
 
 import failover
-from failover import NotAdmitted, StorageCopied, StorageCorrupt, StorageInUse, Unreachable, WrongVersion
+from failover import NotAdmitted, StorageCopied, StorageInUse, Unreachable, WrongVersion
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
-from failover.rooms import codes, saved_rooms
+from failover.rooms import codes, saved, saved_rooms
 from failover.storage.file_location import FileLocation
 from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
@@ -201,18 +201,6 @@ async def test_a_room_that_looks_like_a_copy_explains_how_to_keep_one_that_was_o
         await party.open(OpenDiary, "Ben", ada.room.code)
 
 
-async def test_a_damaged_room_is_reported_instead_of_taking_a_second_seat(party):
-    ada, ben = await party.match(OpenDiary, TWO)
-    await ben.close()
-    path = listed()["Ben"].path
-    path.write_bytes(b"damaged" * 1000)
-    for target in (ada.room.code, ada.room.ticket):
-        with pytest.raises(StorageCorrupt, match=f"is damaged.*{path.name}"):
-            await party.open(OpenDiary, "Ben", target)
-    path.unlink()
-    assert (await party.open(OpenDiary, "Ben", ada.room.code)).room.seat == 2
-
-
 # --- versions ---
 
 
@@ -322,15 +310,57 @@ async def test_a_player_whose_departure_took_effect_unnoticed_can_join_again(par
     assert (again.room.phase, again.room.is_closed) == ("playing", False)
 
 
-async def test_an_expired_room_is_not_listed_but_its_code_still_reopens_it(party):
+async def test_an_unfinished_game_never_expires(party):
     laptops = await party.match(names=TWO)
-    code = laptops[0].room.code
     await close(*laptops)
-    age(listed()["Ben"], days=31)
+    age(listed()["Ben"], days=4000)
     await close(await party.open(Diary, "Dev"))
-    assert list(listed()) == ["Ada"]
-    await resume(party, code, laptops)
     assert listed().keys() == set(TWO)
+
+
+async def test_a_game_that_an_older_release_has_hidden_is_listed_with_its_real_date_and_kept(party):
+    await close(*await party.match(names=TWO))
+    room = listed()["Ben"]
+    age(room, days=400)
+    room.path.with_suffix(".hidden").touch()
+    assert listed()["Ben"].saved_at < time.time() - 399 * 86_400
+    age(room, days=400)
+    await close(await party.open(Diary, "Dev"))
+    assert listed().keys() == set(TWO)
+
+
+async def test_only_a_game_that_was_left_or_has_ended_expires(party):
+    ada, ben = await party.match(names=TWO)
+    await ada.crash()
+    ben.room.leave()
+    await ben.close()
+    rooms = {each.name: each for each in saved_rooms(Diary, everything=True)}
+    assert {name: each.kind for name, each in rooms.items()} == {"Ada": "saved", "Ben": "left"}
+    saved.write_summary(rooms["Ada"].path, replace(saved.read_summary(rooms["Ada"].path), ending="The end."))
+    for days, kept in ((364, 2), (366, 0)):
+        for room in rooms.values():
+            age(room, days)
+        await close(await party.open(Diary, "Dev"))
+        assert (listed(), len(saved_rooms(Diary, everything=True))) == ({}, kept)
+
+
+async def test_a_player_can_delete_a_closed_game_and_learns_whether_others_may_need_it(party, rooms_folder):
+    ada, ben = await party.match(SecretDiary, TWO)
+    with pytest.raises(StorageInUse, match="Close it"):
+        listed()["Ada"].delete()
+    await close(ada, ben)
+    alone = await party.open(Diary, "Dev")
+    await alone.room.add_bot()
+    await alone.room.start()
+    await alone.close()
+    assert {name: each.may_be_needed for name, each in listed().items()} == {
+        "Ada": True,
+        "Ben": True,
+        "Dev": False,
+    }
+    for room in listed().values():
+        room.delete()
+    assert list(rooms_folder.glob("*/*")) == []
 
 
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no file modes")

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import time
-
 import pytest
 import trio
 
@@ -307,11 +304,9 @@ async def test_a_player_can_continue_alone_and_the_other_gets_their_seat_back(pa
     assert sorted(ben.room.view.lines) == ["Ada: alone", "Ben: back", "disconnect Ben", "reconnect Ben"]
 
 
-async def test_unused_rooms_are_deleted_after_a_year(party):
+async def test_a_deleted_room_cannot_be_resumed(party):
     old, recent = await saved_match(party)
-    for room, days in ((old, 366), (recent, 29)):
-        for file in room.path.parent.glob(f"{room.path.stem}.*"):
-            os.utime(file, (time.time() - days * 86_400,) * 2)
+    old.delete()
     recent.path.with_name("damaged.json").write_bytes(b"\xff{")
     await party.open(Diary, "Dev")
     assert [room.name for room in saved_rooms(Diary)] == ["Dev", "Ben"]

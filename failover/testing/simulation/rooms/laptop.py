@@ -224,8 +224,10 @@ class RoomProcess(MemberProcess, Runtime):
         return self.mounted
 
     @asynccontextmanager
-    async def open_member(self, schema: Schema, path: Path, /, **options: Any) -> AsyncIterator[Member[RoomView]]:
-        """Open a member that the simulation observes."""
+    async def open_member(
+        self, schema: Schema, path: Path, /, *, former_key: bytes, **options: Any
+    ) -> AsyncIterator[Member[RoomView]]:
+        """Open a member that the simulation observes. Simulated disks are never damaged, so it replaces none."""
         storage = self.mount_storage(path)
         if self.node is not None:  # to the checkers, a reopened member is a new process
             self.computer.watcher.ends(self)

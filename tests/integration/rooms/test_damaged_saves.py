@@ -1,0 +1,156 @@
+"""A damaged save is named and kept, and its player gets the seat back as a new member. No one else does."""
+
+from dataclasses import replace
+
+import pytest
+import trio
+
+from failover import NotAdmitted, StorageCorrupt
+from failover.rooms import MoveRejected, saved, saved_rooms
+from failover.rooms.host import referee
+from failover.rooms.protocol import commands
+from failover.storage.inspection import inspect_storage
+from failover.storage.sqlite import SqliteStorage
+from tests.unit.rooms.support.games import Diary, OpenDiary
+
+THREE = ("Ada", "Ben", "Cyn")
+
+
+class FullDiary(Diary):
+    max_players = 3
+
+
+def save_of(name, game=FullDiary):
+    [room] = [each for each in saved_rooms(game) if each.name == name]
+    return room
+
+
+def overwrite(path):
+    path.write_bytes(b"damaged" * 1000)
+
+
+def empty(path):
+    path.unlink()
+    SqliteStorage(path).close()
+    path.with_name(f"{path.name}-wal").write_bytes(bytes(32) + b"the rest of the game")
+
+
+def zero_first_page_of_an_older_release(path):
+    path.write_bytes(bytes(4096) + path.read_bytes()[4096:])
+    edit_summary(path, private_key="", has_peers=None)
+
+
+def edit_summary(path, **changes):
+    saved.write_summary(path, replace(saved.read_summary(path), **changes))
+
+
+async def match_without_ben(party, game=FullDiary):
+    ada, ben, cyn = await party.match(game, THREE)
+    await ben.room.send(Diary.write, "gold")
+    await ben.close()
+    await ada.until(lambda room: not room.players[1].is_connected)
+    return ada, cyn, save_of("Ben", game)
+
+
+@pytest.mark.parametrize(
+    ("damage", "way"), [(overwrite, "code"), (empty, "ticket"), (zero_first_page_of_an_older_release, "continue")]
+)
+async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(party, damage, way):
+    ada, _, save = await match_without_ben(party)
+    old_id = inspect_storage(save.path).member
+    damage(save.path)
+    contents = save.path.read_bytes()
+    ben = await party.open(FullDiary, "Ben", save if way == "continue" else getattr(ada.room, way))
+    assert ben.room.seat == 1
+    assert ben.room.players[1].id != old_id
+    assert any(str(save.path) in each.reason for each in ben.seen(MoveRejected))
+    await ben.room.send(Diary.write, "back")
+    await trio.sleep(5)
+    assert ada.room.view.lines == ["Ben: gold", "disconnect Ben", "reconnect Ben", "Ben: back"]
+    assert old_id not in [each.id for each in ada.room._link.member.members]
+    [kept] = [each for each in saved_rooms(FullDiary, everything=True) if each.kind == "damaged"]
+    assert kept.path == save.path
+    if damage is empty:
+        assert save.path.with_suffix(".db-wal.damaged").read_bytes().endswith(b"the rest of the game")
+    else:
+        assert save.path.read_bytes() == contents
+    await ben.close()
+    assert not saved.read_summary(save_of("Ben").path).former_key
+    assert (await party.open(FullDiary, "Ben", save.code)).room.seat == 1
+
+
+@pytest.mark.parametrize("game", [FullDiary, OpenDiary])
+async def test_a_namesake_with_another_key_does_not_get_the_seat(party, game):
+    ada, _, save = await match_without_ben(party, game)
+    overwrite(save.path)
+    edit_summary(save.path, private_key="42" * 32)
+    if game is FullDiary:
+        with pytest.raises(NotAdmitted, match="already started"):
+            await party.open(game, "Ben", ada.room.code)
+        assert len(ada.room._link.member.members) == 3
+    else:
+        assert (await party.open(game, "Ben", ada.room.code)).room.seat == 3
+    assert not ada.room.players[1].is_connected
+
+
+async def test_without_any_key_the_damage_is_reported_before_the_player_joins_as_a_newcomer(party):
+    ada, _, save = await match_without_ben(party, OpenDiary)
+    overwrite(save.path)
+    edit_summary(save.path, private_key="")
+    with pytest.raises(StorageCorrupt, match=f"is damaged.*{save.path.name}.*as a new player"):
+        await party.open(OpenDiary, "Ben", ada.room.code)
+    assert (await party.open(OpenDiary, "Ben", ada.room.code)).room.seat == 3
+    assert save.path.exists()
+
+
+async def test_the_way_back_stays_open_while_the_game_is_not_running(party):
+    ada, cyn, save = await match_without_ben(party)
+    await ada.close()
+    await cyn.close()
+    overwrite(save.path)
+    with pytest.raises(StorageCorrupt, match=f"{save.path.name}.*ask another player to open the game"):
+        await party.open(FullDiary, "Ben", save)
+    await party.open(FullDiary, "Cyn", save.code, at=cyn.transport.address)
+    ada = await party.open(FullDiary, "Ada", save.code, at=ada.transport.address)
+    await ada.until(lambda room: room.phase == "playing" and not room.is_paused)
+    await trio.sleep(5)
+    assert (await party.open(FullDiary, "Ben", ada.room.code)).room.seat == 1
+
+
+async def test_a_host_that_cannot_move_the_seat_does_not_give_the_player_a_second_one(party, monkeypatch):
+    ada, _, save = await match_without_ben(party, OpenDiary)
+    overwrite(save.path)
+    dispatch = referee.Referee._dispatch
+
+    def older_dispatch(self, draft, command, sender):
+        is_unknown = isinstance(command, commands.Reclaim)
+        return dispatch(self, draft, commands.Malformed() if is_unknown else command, sender)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(referee.Referee, "_dispatch", older_dispatch)
+        with pytest.raises(NotAdmitted, match="too old to give your seat back"):
+            await party.open(OpenDiary, "Ben", ada.room.code)
+    await trio.sleep(5)
+    assert (await party.open(OpenDiary, "Ben", ada.room.code)).room.seat == 1
+
+
+@pytest.mark.parametrize("contents", [bytes(300), None])
+async def test_a_lost_summary_is_rebuilt(party, contents):
+    ada, _, save = await match_without_ben(party)
+    old_id = inspect_storage(save.path).member
+    summary = save.path.with_suffix(".json")
+    if contents is None:
+        summary.unlink()
+        assert save_of("Ben").players == THREE
+    else:
+        summary.write_bytes(contents)
+    ben = await party.open(FullDiary, "Ben", ada.room.code)
+    assert (ben.room.seat, ben.room.players[1].id) == (1, old_id)
+
+
+async def test_a_save_whose_two_files_are_damaged_is_still_listed_and_named(party):
+    _, _, save = await match_without_ben(party)
+    overwrite(save.path)
+    overwrite(save.path.with_suffix(".json"))
+    with pytest.raises(StorageCorrupt, match=save.path.name):
+        await party.open(FullDiary, "Ben", save_of("Unknown player"))
