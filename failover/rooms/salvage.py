@@ -13,14 +13,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from failover import Storage
-from failover.ids import MEMBER_ID_SIZE, SecretKey
-from failover.net.crypto.noise import public_key
 from failover.node.bootstrap.join_client import known_cluster
 from failover.node.bootstrap.startup import open_storage
 from failover.node.recovery.replay import replay_storage
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.commands import KEY_SIZE
 from failover.rooms.rules.schema import Schema
+from failover.state.application import member_with_key
 
 _WAL_MAGIC = b"\x37\x7f\x06"
 """How every write-ahead log begins (https://www.sqlite.org/fileformat.html, section 4.1)."""
@@ -75,8 +74,8 @@ def find_private_key(path: Path) -> bytes:
         with suppress(OSError):
             data = file.read_bytes()
             for name in re.finditer(b"identity", data):  # the record follows its name; see `pack_identity`
-                key_start = name.end() + MEMBER_ID_SIZE
+                key_start = name.end() + KEY_SIZE
                 key = data[key_start : key_start + KEY_SIZE]
-                if len(key) == KEY_SIZE and public_key(SecretKey(key)) == data[name.end() : key_start]:
+                if len(key) == KEY_SIZE and member_with_key(key) == data[name.end() : key_start]:
                     return key
     return b""

@@ -14,8 +14,9 @@ import re
 from dataclasses import field, replace
 
 from failover.errors import UsageError
-from failover.ids import immutable
+from failover.ids import MemberId, SecretKey, immutable
 from failover.net.addresses import ADDRESSES_MAX
+from failover.net.crypto.noise import public_key
 from failover.state.log_records import MemberInfo
 from failover.state.state_machine import StateMachine
 
@@ -58,6 +59,11 @@ class Application:
         if self.former_key:
             description += f" key={base64.b64encode(self.former_key).decode()}"  # hex would exceed the size limit
         return (*addresses[: ADDRESSES_MAX - 1], description)
+
+
+def member_with_key(private_key: bytes) -> MemberId:
+    """Return the id of the member that has this private key."""
+    return MemberId(public_key(SecretKey(private_key)))
 
 
 def without_description(info: MemberInfo) -> MemberInfo:

@@ -7,10 +7,8 @@ from __future__ import annotations
 
 import logging
 
-from failover.ids import SecretKey
-from failover.net.crypto.noise import public_key
 from failover.node.runtime.context import NodeContext
-from failover.state.application import Application, max_members_of
+from failover.state.application import Application, max_members_of, member_with_key
 from failover.state.log_records import MemberInfo
 from failover.state.replica import Replica
 
@@ -66,7 +64,7 @@ def _replaces_member(replica: Replica, joiner: MemberInfo) -> bool:
     if claimed is None or not claimed.former_key or not hasattr(replica.machine, "_former_key"):
         return False
     assert replica.cluster_info is not None
-    return public_key(SecretKey(claimed.former_key)) in {
+    return member_with_key(claimed.former_key) in {
         *replica.cluster_info.members,
         *replica.cluster_info.former,
     }

@@ -7,8 +7,6 @@ from dataclasses import replace
 from functools import partial
 from typing import assert_never
 
-from failover.ids import SecretKey
-from failover.net.crypto.noise import public_key
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
 from failover.rooms.host import claims, guests, seating
 from failover.rooms.host.draft import Draft, Pace
@@ -21,6 +19,7 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.calls import GameCaller, OnBug, log_bug
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
+from failover.state.application import member_with_key
 from failover.worlds.annotated.conversion import Plain, encode
 
 BANNED_MAX = 256
@@ -112,7 +111,7 @@ class Referee:
             case commands.Reclaim():
                 if sender is None or sender in draft.room.guests:
                     raise InvalidMove(MALFORMED)
-                seating.replace_member(draft, public_key(SecretKey(command.private_key)), sender)
+                seating.replace_member(draft, member_with_key(command.private_key), sender)
             case commands.Tick():
                 pass
             case commands.Malformed():

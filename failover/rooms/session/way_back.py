@@ -7,15 +7,14 @@ from dataclasses import replace
 
 import trio
 
-from failover import FailoverError, Member, MemberId, Refused
-from failover.ids import SecretKey
-from failover.net.crypto.noise import public_key
+from failover import FailoverError, Member, Refused
 from failover.node.recovery.forks.game_search import POLL_S, GameSearch, code_of, search_of
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session.arrival import Opened
 from failover.rooms.session.options import RoomOptions
+from failover.state.application import member_with_key
 
 
 class WayBack:
@@ -78,7 +77,7 @@ class WayBack:
                 saved.write_summary(path, replace(summary, is_damaged=True))
         with suppress(FailoverError):  # the next opening tries again
             with suppress(Refused):  # it has already been removed
-                await member.remove(MemberId(public_key(SecretKey(key))))
+                await member.remove(member_with_key(key))
             link.former_key = b""
             self._slot.forget_former_key()
 

@@ -66,6 +66,7 @@ async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(pa
     assert any(str(save.path) in each.reason for each in ben.seen(MoveRejected))
     await ben.room.send(Diary.write, "back")
     await trio.sleep(5)
+    ada.seen()
     assert ada.room.view.lines == ["Ben: gold", "disconnect Ben", "reconnect Ben", "Ben: back"]
     assert old_id not in [each.id for each in ada.room._link.member.members]
     [kept] = [each for each in saved_rooms(FullDiary, everything=True) if each.kind == "damaged"]
@@ -90,6 +91,7 @@ async def test_a_namesake_with_another_key_does_not_get_the_seat(party, game):
         assert len(ada.room._link.member.members) == 3
     else:
         assert (await party.open(game, "Ben", ada.room.code)).room.seat == 3
+    ada.seen()
     assert not ada.room.players[1].is_connected
 
 

@@ -56,6 +56,8 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
+        "failover.node.bootstrap.join_client.known_cluster",
+        "failover.node.bootstrap.startup.open_storage",
         "failover.node.hosting.keep_awake",
         "failover.node.member_internals",
         "failover.node.membership.reach.TicketReach",
