@@ -59,6 +59,12 @@ QUICK_TESTS = (
     "tests/unit",
     *(f"tests/integration/{scenario}" for scenario in SCENARIOS),
 )
+PYTHON_315_TESTS = (
+    "pytest",
+    "tests/integration/rooms/test_python315.py",
+    "tests/system/portable/hosting/test_script_python315.py",
+)
+"""The tests marked `python315` that are not among the quick tests."""
 HOST_KILL = ("pytest", "tests/system/portable/test_host_kill.py")
 
 LOWEST = ("tests.tools.lowest",)

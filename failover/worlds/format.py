@@ -73,6 +73,11 @@ class FormName(NamedTuple):
     absent: tuple[str, ...] = ()
     """The attributes that the class declares but these objects lack, which are thus optional and not new."""
 
+    @property
+    def needs_python_315(self) -> bool:
+        """Whether the rows stand for `frozendict`, or for its instances."""
+        return "frozendict" in (self.name, self.codec)
+
     def encode(self) -> bytes:
         """Return the stored form."""
         if self.is_constant:

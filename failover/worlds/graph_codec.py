@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import traceback
 import typing
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from functools import partial
 from types import UnionType
@@ -16,6 +16,7 @@ from failover.worlds.annotated.conversion import Mismatch, decode_untrusted, tha
 from failover.worlds.annotated.layouts import Layout
 from failover.worlds.annotated.shapes import TooLarge, combined, wrong
 from failover.worlds.annotated_codec import AnnotatedCodec, earlier_codec
+from failover.worlds.catalog.snapshots import is_unknown_container
 from failover.worlds.codec import WorldCodec
 from failover.worlds.constants.guard import Constants
 from failover.worlds.constants.identities import Identities, Resolver
@@ -72,6 +73,7 @@ class GraphCodec(WorldCodec):
         self.catalog = model.new_catalog([*entries, root] if is_checkable else entries)
         self.constants = Constants(self.catalog)
         self.notices = Notices(is_test=is_test)
+        self._warn_of_unknown_tables()
         self.clocked = self.catalog.clocked
         for module in self.clocked:
             install_clock(module, self.notices)
@@ -224,6 +226,17 @@ class GraphCodec(WorldCodec):
                 self._rebuild(value, form, entry)
 
     # --- internals ---
+
+    def _warn_of_unknown_tables(self) -> None:
+        """Such a container is one constant, but its author probably means its entries."""
+        for name, value in self.catalog.named.items():
+            is_listed = name.startswith(":") and not name.endswith("]")
+            if is_listed and not isinstance(value, Mapping) and is_unknown_container(self.catalog, type(value)):
+                self.notices.warn(
+                    f"{name[1:]} in state_types is a {type(value).__name__}, whose entries do not become "
+                    "constants, so `is`, `==` and `in` may not recognize them after loading; list a mapping, a "
+                    "list or a tuple instead"
+                )
 
     def _encode(self, world: World, previous: Numbering) -> Written:
         root = [world.state, world.variables] if self.variables else world.state

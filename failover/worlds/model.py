@@ -76,6 +76,10 @@ class SavedWorld(NamedTuple):
         """Return whether restoring the world runs an adapter."""
         return any(form.codec == "adapter" for form in self._form_names())
 
+    def needs_python_315(self) -> bool:
+        """Return whether the world holds a `frozendict`. The shape is the same on a Python that lacks it."""
+        return any(form.needs_python_315 for form in self._form_names())
+
     def needs_pygame_ce(self) -> bool:
         """Return whether the world holds objects of pygame-ce that this computer's plain pygame cannot use."""
         return libraries.needs_pygame_ce(self._form_names())

@@ -48,6 +48,8 @@ def pytest_make_collect_report() -> Generator[None, pytest.CollectReport, pytest
 
 
 def _why_not_on_this_platform(item: pytest.Item) -> str | None:
+    if item.get_closest_marker("python315") and sys.version_info < (3, 15):
+        return "needs Python 3.15"
     mark = item.get_closest_marker("only_on")
     if mark is None or mark.args[0] in (sys.platform, platform.machine()):
         return None

@@ -6,7 +6,7 @@ import argparse
 import shutil
 import sys
 
-from tests.stages import QUICK_TESTS
+from tests.stages import PYTHON_315_TESTS, QUICK_TESTS
 from tests.support.paths import ROOT
 from tests.tools.environments import (
     LOCK_FILE,
@@ -49,6 +49,8 @@ def main() -> int:
         ]
     if options.only != "tests":
         commands.append((PYTHON, "-m", *SHOWCASE))
+        if options.quick:
+            commands.append((PYTHON, "-m", *PYTHON_315_TESTS))  # here, because one of them runs in real time
     return run_all(commands, None if options.unlocked else LOCK_FILE)
 
 

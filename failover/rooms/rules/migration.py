@@ -92,7 +92,7 @@ def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> 
     calls = _calls(schema, room)
     is_current = (room.version, room.shape, room.types) == (game.version, schema.codec.shape, calls.new_types())
     if is_current and all(part.is_current for part in parts):
-        if saved_world(room).has_adapters():
+        if saved_world(room).has_adapters() or saved_world(room).needs_python_315():
             # The shape does not cover an adapter's code, and a host that cannot load would reject every move.
             load_for_player(schema, room)
         return room

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
+from failover.worlds.annotated.recent_types import DICTS
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.catalog.snapshots import inspected_kind
@@ -74,7 +75,7 @@ def item_steps(kind: Kind, items: Sequence[Any]) -> list[str]:
     """Return the last step of the path to each item."""
     if kind.cls is types.MethodType:
         return [".__func__", ".__self__"]
-    if kind.codec is None or kind.codec.is_custom or not issubclass(kind.base, list | tuple | deque | dict):
+    if kind.codec is None or kind.codec.is_custom or not issubclass(kind.base, (list, tuple, deque, *DICTS)):
         return [".<item>"] * len(items)
     if kind.base is deque:
         return [".maxlen", *(f"[{at}]" for at in range(len(items) - 1))]

@@ -23,6 +23,7 @@ from typing import Any
 from failover.worlds.advice.paths import item_steps
 from failover.worlds.advice.suggestions import Source, Suggester, is_stateless, public_name
 from failover.worlds.annotated.conversion import Converter
+from failover.worlds.annotated.recent_types import SENTINEL
 from failover.worlds.annotated.shapes import Mismatch, TooLarge
 from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
@@ -239,7 +240,7 @@ class Survey:
             self._unlisted(cls, place, f"is a {cls.__name__}")
         elif inspect.isroutine(value) and hasattr(value, "__qualname__"):
             self._function(value, place)
-        elif cls is object:
+        elif cls in (object, *SENTINEL):
             self._report(place, 'is an unnamed sentinel; add its module, or {"NAME": sentinel}, to state_types')
         elif kind := self._new_kind(cls, place):
             yield from self._parts(kind, value, place)
@@ -296,7 +297,11 @@ class Survey:
             if cls in ATOMS or id(value) in seen or id(value) in self._listable:
                 continue
             seen[id(value)] = value
-            if id(value) in self._catalog.constants or issubclass(cls, type | enum.Enum) or cls is object:
+            if (
+                id(value) in self._catalog.constants
+                or issubclass(cls, type | enum.Enum)
+                or cls in (object, *SENTINEL)
+            ):
                 continue
             if inspect.isroutine(value) and _has_global_name(value):
                 continue

@@ -18,6 +18,7 @@ from itertools import chain, islice
 from operator import attrgetter
 from typing import Any
 
+from failover.worlds.annotated.recent_types import DICTS
 from failover.worlds.annotated.shapes import ATOMS, FLOAT_BITS_MAX, SIZE_MARGIN, Shape, far_too_large
 from failover.worlds.annotated.sharing import SEQUENCES, is_mutable
 
@@ -92,9 +93,10 @@ def _open(shape: Shape, cls: Any, values: list[Any], columns: list[_Column]) -> 
         return size * len(values)
     # The parts of a union, a tuple or a TypedDict keep its shape, and are distinguished by their classes.
     items = shape.items if shape.kind in ("list", "set", "dict") else [shape]
-    if issubclass(cls, dict):
+    if issubclass(cls, DICTS):
+        base = dict if issubclass(cls, dict) else DICTS[-1]
         columns.append((items[0], chain.from_iterable(values)))
-        columns.append((items[-1], chain.from_iterable(map(dict.values, values))))
+        columns.append((items[-1], chain.from_iterable(map(base.values, values))))
         return 2 * sum(map(len, values))
     if issubclass(cls, SEQUENCES):
         columns.append((items[0], chain.from_iterable(values)))
@@ -145,7 +147,7 @@ def _finds_cycle(root: Any) -> bool:
             continue
         if dataclasses.is_dataclass(value):
             parts = (getattr(value, each.name, None) for each in dataclasses.fields(value))
-        elif isinstance(value, dict):
+        elif isinstance(value, DICTS):
             parts = value.values()
         elif isinstance(value, SEQUENCES):
             parts = value

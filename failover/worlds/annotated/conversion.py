@@ -31,6 +31,7 @@ from failover.worlds.annotated.census import take_census
 from failover.worlds.annotated.labels import labeled
 from failover.worlds.annotated.layouts import Layout, layout_of
 from failover.worlds.annotated.mismatches import find_mismatches
+from failover.worlds.annotated.recent_types import DICTS, SENTINEL
 from failover.worlds.annotated.shapes import (
     ANY,
     ATOMS,
@@ -61,6 +62,7 @@ Convert = Callable[[Any, int], Any]
 _TUPLE_TAG, _SET_TAG = 41_001, 41_002
 _DECODERS = {tag: refuse for tag, refuse in REFUSED_TAGS.items() if tag not in (2, 3)}  # 2 and 3: big integers
 _ATOMS = frozenset(ATOMS)
+_STORABLE_IF_ANNOTATED = (enum.Enum, tuple, deque, frozenset, *DICTS, *SENTINEL)
 _INDEXES = range(sys.maxsize)
 _UNCOUNTED_DEPTH_MAX = 6
 """With this many containers between dataclasses, a value stays within cbor2's 400 levels and Python's stack."""
@@ -321,8 +323,8 @@ class _Compiler:
         return self._convert_unannotated
 
     def _choice(self, choices: tuple[Any, ...]) -> Convert:
-        """Compile a `Literal` or an enum. An enum member is stored by name."""
-        pairs = [(each, each.name if isinstance(each, enum.Enum) else each) for each in choices]
+        """Compile a `Literal`, an enum or a sentinel. The last two are stored by name."""
+        pairs = [(each, _stored_choice(each)) for each in choices]
         if self._is_loading:
             pairs = [(stored, each) for each, stored in pairs]
         wanted = "one of " + ", ".join(repr(given) for given, _ in pairs)
@@ -420,7 +422,7 @@ class _Compiler:
         return lambda value, depth: convert(tuple(value) if type(value) is kind else value, depth)
 
     def _wrapped(self, kind: Any, convert: Convert, plain_kind: type, *arguments: object) -> Convert:
-        """Compile a container from `collections`, which is stored as a dict or list."""
+        """Compile a `frozendict` or a container from `collections`, which is stored as a dict or list."""
         if kind is plain_kind:
             return convert
 
@@ -585,12 +587,18 @@ class _Compiler:
                 "is pygame's whole keyboard, which cannot be stored; pick the keys that the game uses, as in "
                 "{key: keys[key] for key in (pygame.K_UP, pygame.K_DOWN)}"
             )
-        if dataclasses.is_dataclass(value) or isinstance(value, enum.Enum | tuple | dict | deque | frozenset):
+        if dataclasses.is_dataclass(value) or isinstance(value, _STORABLE_IF_ANNOTATED):
             raise NeedsAnnotation(
                 f"is a {kind.__name__}, which can be stored only where an annotation names that type",
                 is_about_objects=True,
             )
         raise Mismatch(f"is a {kind.__name__}, which cannot be stored", is_about_objects=True)
+
+
+def _stored_choice(choice: Any) -> Any:
+    if isinstance(choice, enum.Enum):
+        return choice.name
+    return choice.__name__ if type(choice) in SENTINEL else choice
 
 
 def _atom(kind: type) -> Convert:

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from failover.worlds.annotated.adapting import TypeCodec
+from failover.worlds.annotated.recent_types import DICTS
 from failover.worlds.annotated.shapes import ANY, Mismatch, Shape, TooDeep
 
 _PATH_MAX = 200
@@ -59,7 +60,7 @@ def _children(part: _Part) -> Iterator[_Part]:
     elif shape.kind in ("list", "any") and isinstance(value, list | tuple | deque):
         for at, item in enumerate(value):
             yield _Part((shape.items or [ANY])[0], item, f"{path}[{at}]", f"{field}[]")
-    elif shape.kind in ("dict", "any") and isinstance(value, dict):
+    elif shape.kind in ("dict", "any") and isinstance(value, DICTS):
         for key, item in value.items():
             step = f"[{key!r:.40}]"
             is_record = type(key) is str and len(value) <= _RECORD_KEYS_MAX

@@ -16,6 +16,7 @@ from dataclasses import dataclass, field
 from typing import Any, NewType, TypeVar
 
 from failover import UsageError
+from failover.worlds.annotated.recent_types import DICTS, SENTINEL
 
 DEPTH_MAX = 32
 """How deeply dataclasses and unannotated containers may be nested. The limit also stops reference cycles."""
@@ -87,8 +88,9 @@ class Shape:
     """The structure of one annotation."""
 
     kind: str
-    """`plain`, `any`, `atom`, `choice` (a Literal or an enum), `flag`, `optional`, `union`, `list` (any number of
-    items of one type), `tuple` (a fixed number of items), `set`, `dict`, `dataclass` or `typeddict`."""
+    """`plain`, `any`, `atom`, `choice` (a Literal, an enum or a sentinel), `flag`, `optional`, `union`, `list`
+    (any number of items of one type), `tuple` (a fixed number of items), `set`, `dict`, `dataclass` or
+    `typeddict`."""
     cls: Any = None
     """The class of the values, if they all have the same one."""
     items: list[Shape] = field(default_factory=list)
@@ -123,7 +125,7 @@ class Shape:
         return any(
             each.kind == "plain"
             or (each.kind != "typeddict" and each.cls not in (None, *ATOMS, str, list, tuple, set, dict))
-            or any(isinstance(choice, enum.Enum) for choice in each.details)
+            or any(isinstance(choice, (enum.Enum, *SENTINEL)) for choice in each.details)
             for each in self.walk()
         )
 
@@ -168,6 +170,8 @@ class _Parser:
             return Shape("atom", str)
         if annotation is None or annotation in (*ATOMS, str):
             return Shape("atom", annotation or type(None))
+        if type(annotation) in SENTINEL:
+            return Shape("choice", details=(annotation,))
         if origin is typing.Literal:
             return Shape("choice", details=arguments)
         if origin in (typing.Union, types.UnionType):
@@ -183,7 +187,7 @@ class _Parser:
             return Shape("tuple", tuple, each_of(*arguments))
         if origin in (list, tuple, deque, set, frozenset):
             return Shape("set" if origin in (set, frozenset) else "list", origin, each_of(first))
-        if origin in (dict, Counter, defaultdict):
+        if origin in (*DICTS, Counter, defaultdict):
             return _dict(origin, arguments, each_of(first, int if origin is Counter else (Any, *arguments)[-1]))
         if issubclass(origin, enum.Enum):
             return Shape("flag" if issubclass(origin, enum.Flag) else "choice", origin, details=tuple(origin))

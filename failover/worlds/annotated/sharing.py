@@ -9,6 +9,8 @@ from collections.abc import Callable, Iterator
 from functools import lru_cache
 from typing import Any
 
+from failover.worlds.annotated.recent_types import DICTS
+
 SEQUENCES = (list, tuple, deque, set, frozenset)
 
 
@@ -36,7 +38,7 @@ def _duplicates(value: Any, path: str, seen: dict[int, str | None]) -> Iterator[
                 yield first, path
             return
         seen[id(value)] = path
-    if isinstance(value, dict):
+    if isinstance(value, DICTS):
         for key, item in value.items():
             yield from _duplicates(item, f"{path}[{key!r:.40}]", seen)
     elif isinstance(value, SEQUENCES):

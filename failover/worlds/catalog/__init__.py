@@ -18,4 +18,5 @@ and items become part of the stored format. Earlier releases refuse a world that
 
 Such a codec also renames its type, so a save that holds the type through a game's own adapter would no longer
 load. If released games may have such an adapter, add the codec to `handles.py` instead, where it is a fallback.
+A type that only some supported Pythons have must not change the digest either; see `Catalog.unhashed`.
 """

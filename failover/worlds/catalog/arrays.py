@@ -13,6 +13,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any
 
+from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog.type_codecs import TypeCodec, exactly, value_codec
 from failover.worlds.format import ATOMS
@@ -43,6 +44,9 @@ def check_collisions(keys: list[Any]) -> None:
         return
 
     def has_numpy(value: Any) -> bool:
+        for base in FROZEN_DICT:
+            if issubclass(type(value), base):
+                return any(map(has_numpy, base.items(value)))
         for base in (tuple, frozenset):
             if issubclass(type(value), base):
                 return any(map(has_numpy, base.__iter__(value)))

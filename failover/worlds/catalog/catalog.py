@@ -11,17 +11,19 @@ import types
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, takewhile
+from operator import itemgetter
 from typing import Any
 
 from failover import UsageError
 from failover.worlds.annotated.conversion import Converter
+from failover.worlds.annotated.recent_types import FROZEN_DICT, LAZY_IMPORT, SENTINEL
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.arrays import numpy_codecs
 from failover.worlds.catalog.foreign import foreign_codecs
 from failover.worlds.catalog.kinds import Kind, codec_for
 from failover.worlds.catalog.modules import GameModules, with_submodules
-from failover.worlds.catalog.type_codecs import CONTAINERS, TypeCodec, value_codec
+from failover.worlds.catalog.type_codecs import CONTAINERS, TypeCodec, frozendict_codec, value_codec
 from failover.worlds.declarations import Declaration, RoomClock, Static, Stored, Transient, Transients, TypeAdapter
 from failover.worlds.format import ATOMS, FormName
 
@@ -47,6 +49,9 @@ class Catalog:
         type_codecs: Iterable[TypeCodec] = (),
         excluded: tuple[type, ...] = (),
     ) -> None:
+        entries = list(entries)
+        if LAZY_IMPORT:  # the codecs and the listed names depend on what has been imported
+            GameModules([sys.modules.get(home), *map(_namespace_of, entries)])
         self.home = home
         self.excluded = excluded
         self.codecs = {each.cls: each for each in (*CONTAINERS, *foreign_codecs(), *type_codecs, *numpy_codecs())}
@@ -68,6 +73,9 @@ class Catalog:
         self._names: dict[int, str] = {}
         self.namesakes: dict[str, list[str]] = {}
         """The stored names that differ only in their modules."""
+        self.unhashed: set[int] = set()
+        """The `id` of `frozendict` and of each sentinel that needs no entry. No digest covers them, so that a
+        game has the same shape on Python 3.14 and 3.15, and under failover 0.7.0."""
 
         built_in = {codec.cls: codec.name for codec in self.codecs.values()}
         built_in |= {cls: cls.__name__ for cls in _STANDARD}
@@ -75,12 +83,17 @@ class Catalog:
             self._register(name, cls)
         for entry in entries:
             self._add(entry)
-        for cls in (*built_in, *self.namespaces):
+        for cls in FROZEN_DICT:
+            if cls not in self.codecs:  # the game may have its own adapter
+                self.codecs[cls] = frozendict_codec(cls)
+                self._register_unhashed("frozendict", cls)
+        for cls in (*FROZEN_DICT, *built_in, *self.namespaces):
             if isinstance(cls, type) and cls not in ATOMS:
                 with suppress(Mismatch):  # `problems` explains this if a state ever holds an instance
                     self.kinds[cls] = self.new_kind(cls)
         for namespace, prefix in self.namespaces.items():
             self._add_constants(namespace, prefix)
+        self._add_sentinels()
         for declared in self.stored:
             self._remove_constants(declared)
 
@@ -139,7 +152,9 @@ class Catalog:
 
     def digest(self) -> str:
         """Return a hash that changes with any edit that can keep a stored state from loading."""
-        described: list[object] = [sorted(self.named)]
+        described: list[object] = [
+            sorted(name for name, each in self.named.items() if id(each) not in self.unhashed)
+        ]
         for kind in self.kinds.values():
             if kind.cls in self.namespaces:
                 members = sorted(name for name in dir(kind.cls) if not classes.is_dunder(name))
@@ -223,13 +238,13 @@ class Catalog:
             if isinstance(value, enum.EnumType):
                 self._add_constants(value, self.namespaces[value])
                 self._add_constants(value, f"{stored}.")
-            elif isinstance(value, list | tuple | dict):
+            elif isinstance(value, list | tuple | Mapping):
                 self._add_table(stored, value)
 
-    def _add_table(self, name: str, table: Sequence[object] | dict[object, object]) -> None:
-        if not isinstance(table, dict):
+    def _add_table(self, name: str, table: Sequence[object] | Mapping[object, object]) -> None:
+        if not isinstance(table, Mapping):
             self.tables[name] = tuple(table)
-        for key, item in table.items() if isinstance(table, dict) else enumerate(table):
+        for key, item in table.items() if isinstance(table, Mapping) else enumerate(table):
             label = key.name if isinstance(key, enum.Enum) else repr(key)
             if " at 0x" in label:
                 raise UsageError(
@@ -250,6 +265,22 @@ class Catalog:
             is_alias = issubclass(cls, type) and value in self.namespaces
             if cls is object or is_constant or is_alias:
                 self._register(prefix + name, value)
+
+    def _add_sentinels(self) -> None:
+        """Name each sentinel after the variable that defines it, if possible, because an alias can change."""
+        found = [
+            (name != value.__name__, prefix + name, value)
+            for namespace, prefix in self.namespaces.items()
+            for name, value in list(vars(namespace).items())
+            if issubclass(type(value), SENTINEL)
+        ]
+        for _, name, value in sorted(found, key=itemgetter(0)):
+            self._register_unhashed(name, value)
+
+    def _register_unhashed(self, name: str, value: object) -> None:
+        if id(value) not in self._names or id(value) in self.unhashed:
+            self.unhashed.add(id(value))
+            self._register(name, value)
 
     def _remove_constants(self, declared: Stored) -> None:
         """Let a stored variable such as `WORLD` change, unless it is only an alias of a constant."""
@@ -278,6 +309,13 @@ class Catalog:
         if id(value) not in self._names:
             self._names[id(value)] = name
             self.constants[id(value)] = FormName(name, is_constant=True).encode()
+
+
+def _namespace_of(entry: object) -> object:
+    """Return what identifies the module that an entry of `state_types` refers to."""
+    if isinstance(entry, Stored):
+        return entry.owner
+    return entry.module if isinstance(entry, RoomClock) else entry
 
 
 def _adapter_codec(entry: TypeAdapter) -> TypeCodec:

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from types import FunctionType, ModuleType
 from typing import Any
 
+from failover.worlds.annotated.recent_types import LAZY_IMPORT
 from failover.worlds.catalog.classes import is_hashable
 from failover.worlds.catalog.libraries import distribution_of, is_installed
 
@@ -36,7 +38,11 @@ def classes_in(module: ModuleType) -> list[type]:
 
 
 class GameModules:
-    """The modules that are reachable through imports from a game's class and its listed modules and classes."""
+    """The modules that are reachable through imports from a game's class and its listed modules and classes.
+
+    Finding them resolves the lazy imports of the game's own modules. Any scan of their globals would otherwise
+    see placeholders, and its result would depend on the order of the imports and on the moves so far.
+    """
 
     def __init__(self, namespaces: Iterable[Any]) -> None:
         self.own: dict[str, ModuleType] = {}
@@ -54,6 +60,7 @@ class GameModules:
             is_listed = top_level in packages or (distributions and distribution_of(top_level) in distributions)
             if is_listed or not is_installed(top_level):
                 self.own[name] = module
+                queue += _resolve_lazy_imports(module)
                 queue += _imports(module)
             else:
                 package = sys.modules.get(top_level, module)
@@ -70,6 +77,19 @@ def _module_of(value: Any) -> ModuleType | None:
         definition = value if issubclass(type(value), type | FunctionType) else type(value)
         value = sys.modules.get(str(definition.__module__))
     return value if type(value) is ModuleType else None  # a subclass may import lazily on any access
+
+
+def _resolve_lazy_imports(module: ModuleType) -> list[ModuleType]:
+    """Bind a module's lazy names, and return the submodules that were waiting to be imported."""
+    if not LAZY_IMPORT:
+        return []
+    names = [name for name, value in list(vars(module).items()) if issubclass(type(value), LAZY_IMPORT)]
+    pending = [each.rpartition(".") for each in sorted(vars(sys).get("lazy_modules", ()))]
+    children = [name for parent, _, name in pending if parent == module.__name__]  # from `lazy import a.b`
+    for name in (*names, *children):
+        with suppress(Exception):  # an optional dependency is missing; the game gets the error if it uses it
+            getattr(module, name)
+    return [each for name in children if type(each := vars(module).get(name)) is ModuleType]
 
 
 def _imports(module: ModuleType) -> Iterator[ModuleType]:

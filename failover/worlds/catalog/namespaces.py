@@ -9,7 +9,7 @@ from typing import Any
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import classes_in
-from failover.worlds.catalog.snapshots import inspected_kind
+from failover.worlds.catalog.snapshots import inspected_kind, view_kind
 from failover.worlds.format import ATOMS
 
 
@@ -37,6 +37,17 @@ def is_data(catalog: Catalog, value: object) -> bool:
     if not classes.is_hashable(cls) or cls is MethodType:
         return False
     return cls in ATOMS or issubclass(cls, enum.Enum) or inspected_kind(catalog, cls) is not None
+
+
+def watched_variables(catalog: Catalog, namespace: Any) -> dict[str, Any]:
+    """Return the variables whose contents can be compared, even if they cannot be stored."""
+    return {name: each for name, each in all_variables(catalog, namespace).items() if is_watched(catalog, each)}
+
+
+def is_watched(catalog: Catalog, value: object) -> bool:
+    """Return whether a value is data, or a read-only view of some."""
+    cls: type = type(value)
+    return is_data(catalog, value) or (classes.is_hashable(cls) and view_kind(catalog, cls) is not None)
 
 
 def namespaces_in(modules: dict[str, ModuleType]) -> list[Any]:

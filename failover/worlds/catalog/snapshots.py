@@ -5,21 +5,24 @@ from __future__ import annotations
 import enum
 import types
 from collections import Counter, defaultdict
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 from itertools import chain
 from typing import Any, NamedTuple
 
+from failover.worlds.annotated.recent_types import DICTS, FROZEN_DICT
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.catalog.libraries import package_of
 from failover.worlds.catalog.modules import MEDIA_PACKAGES, holds_no_state
+from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.format import ATOMS
 
 START_VALUES = 500
 """How many of the values inside a variable count as its start."""
+IMMUTABLE = (tuple, frozenset, *FROZEN_DICT)
 
 _MEDIA_DEPTH = 3
 _PYGAME_DATA = ("Rect", "FRect", "Vector2", "Vector3", "Color")
@@ -174,15 +177,12 @@ class Snapshot:
         # `random.shuffle` is a method of the global generator, which the rules may use.
         if cls is types.MethodType and holds_no_state(getattr(value, "__module__", None)):
             return None
-        if self._enters_unlisted:
-            return inspected_kind(self._catalog, cls)
-        return self._catalog.kinds.get(cls)
+        kind = inspected_kind(self._catalog, cls) if self._enters_unlisted else self._catalog.kinds.get(cls)
+        return kind or view_kind(self._catalog, cls)
 
     def _copy_for_comparison(self, value: Any, kind: Kind) -> bool:
         """Return False if `is_intact` must compare this object in the slow way."""
-        if (kind.base in (tuple, frozenset) and kind.dict_of is None) or (
-            _is_frozen(kind.cls) and value is not self.root
-        ):
+        if (kind.base in IMMUTABLE and kind.dict_of is None) or (_is_frozen(kind.cls) and value is not self.root):
             return True
         if kind.cls in (list, dict, set, defaultdict):
             container = value
@@ -237,6 +237,29 @@ def _unlisted_kind(catalog: Catalog, cls: type) -> Kind | None:
     return None
 
 
+def view_kind(catalog: Catalog, cls: type) -> Kind | None:
+    """Return how to read one of Python's own containers that has no codec, such as a `MappingProxyType`."""
+    if cls.__module__ not in ("builtins", "collections") or cls is memoryview:
+        return None
+    return _view_kind(cls) if is_unknown_container(catalog, cls) else None
+
+
+@lru_cache
+def _view_kind(cls: type) -> Kind:
+    def items(value: Any) -> list[Any]:
+        return list(chain.from_iterable(value.items()) if issubclass(cls, Mapping) else value)
+
+    return Kind(cls, cls.__name__, TypeCodec("view", cls, items, has_subclasses=False), ())
+
+
+def is_unknown_container(catalog: Catalog, cls: type) -> bool:
+    """Return whether a class holds other values, but cannot be stored even if it is listed."""
+    if not classes.is_hashable(cls) or cls in ATOMS or issubclass(cls, type | enum.Enum):
+        return False
+    is_tool = package_of(cls) in (*MEDIA_PACKAGES, "os")  # such as a sequence of frames, or `os.environ`
+    return issubclass(cls, Collection) and not is_tool and inspected_kind(catalog, cls) is None
+
+
 def lasting_attributes(kind: Kind, value: Any) -> dict[str, Any]:
     """Return the attributes of an instance, without transient and cached ones."""
     return {name: item for name, item in kind.attributes(value).items() if _is_lasting(kind, name)}
@@ -261,8 +284,8 @@ def _is_frozen(cls: type) -> bool:
 def _is_media(value: Any, depth: int = _MEDIA_DEPTH) -> bool:
     """Return whether a value is an image or the like, or a container of nothing else."""
     cls = type(value)
-    if cls in (list, tuple, dict):
-        items = list(value.values() if cls is dict else value)
+    if cls in (list, tuple, *DICTS):
+        items = list(value.values() if cls in DICTS else value)
         return bool(depth and items) and all(_is_media(each, depth - 1) for each in items)
     is_data = cls.__name__ in _PYGAME_DATA or cls.__module__ == "pygame.sprite"
     return package_of(cls) in MEDIA_PACKAGES and not is_data

@@ -140,6 +140,18 @@ def _make_method(cls: type, items: Sequence[Any]) -> types.MethodType:
     return types.MethodType(exactly(types.FunctionType, function), instance)
 
 
+def frozendict_codec(base: Any) -> TypeCodec:
+    """Return the codec for `frozendict`. Unlike a dict's, its values can be hashed too, which needs a limit."""
+    return TypeCodec(
+        "frozendict",
+        base,
+        lambda value: list(chain.from_iterable(base.items(value))),
+        make=lambda cls, items: base.__new__(cls, _pairs(items)),
+        keys=_EVEN,
+        is_shallow=True,
+    )
+
+
 def _atom_codec(base: Any, convert: Callable[[Any], object]) -> TypeCodec:
     """Return the codec for the subclasses of an atom's type, such as `class Coins(int)`."""
     return TypeCodec(

@@ -17,6 +17,7 @@ from itertools import islice
 from typing import Any
 
 from failover.worlds.advice.suggestions import Suggester
+from failover.worlds.annotated.recent_types import DICTS, FROZEN_DICT
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
@@ -102,6 +103,8 @@ class Audit:
             cls = type(value)
             if issubclass(cls, dict):
                 parts = [*islice(dict.keys(value), _VALUES_MAX), *islice(dict.values(value), _VALUES_MAX)]
+            elif cls in FROZEN_DICT:
+                parts = [*islice(value, _VALUES_MAX), *islice(value.values(), _VALUES_MAX)]
             elif cls in (*_SEQUENCES, set, frozenset):
                 parts = list(islice(value, _VALUES_MAX))
             elif issubclass(cls, _CODE) or libraries.is_infrastructure(cls) or libraries.needs_opengl(cls):
@@ -149,7 +152,7 @@ class Audit:
     def _pairs(self, old: Any, new: Any) -> Iterator[tuple[Any, Any]]:
         """Yield the corresponding parts of two objects."""
         codec = self._catalog.codecs.get(type(old))
-        if isinstance(old, dict) and isinstance(new, dict):
+        if isinstance(old, DICTS) and isinstance(new, DICTS):
             yield len(old), len(new)
             for key, item in old.items():
                 if key in new or type(key) in ATOMS:  # any other key may be hashed by its identity

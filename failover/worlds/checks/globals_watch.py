@@ -17,7 +17,7 @@ from failover import UsageError
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import GameModules
-from failover.worlds.catalog.namespaces import label_of, namespaces_in, variables
+from failover.worlds.catalog.namespaces import label_of, namespaces_in, watched_variables
 from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
 from failover.worlds.checks.game_code import Code
 from failover.worlds.checks.skipped import is_random_source
@@ -75,7 +75,7 @@ class _Namespace:
         bindings = self._live.copy()
         current = {}
         changes = []
-        for name, value in variables(self._catalog, self._namespace).items():
+        for name, value in watched_variables(self._catalog, self._namespace).items():
             if name in self.ignored:
                 continue
             old = self._variables.get(name)
@@ -185,7 +185,7 @@ class GlobalsWatch:
         limits = dict.fromkeys(namespaces_in(modules.libraries), START_VALUES)
         limits |= dict.fromkeys([*self._catalog.namespaces, *namespaces_in(modules.own)], self._values_max)
         for namespace, limit in limits.items():
-            is_relevant = limit == self._values_max or variables(self._catalog, namespace)
+            is_relevant = limit == self._values_max or watched_variables(self._catalog, namespace)
             if namespace not in self._namespaces and is_relevant:
                 self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
 

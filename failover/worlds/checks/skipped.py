@@ -17,8 +17,8 @@ from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog import classes, libraries
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import holds_no_state
-from failover.worlds.catalog.namespaces import all_variables, is_data, label_of
-from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
+from failover.worlds.catalog.namespaces import all_variables, is_data, is_watched, label_of
+from failover.worlds.catalog.snapshots import START_VALUES, Snapshot, is_unknown_container
 from failover.worlds.environment.variables import StoredVariables
 
 VALUES_MAX = 100_000
@@ -136,13 +136,15 @@ class SkippedVariables:
         return holds_connections(Snapshot(self._catalog, value, START_VALUES, enters_unlisted=True))
 
     def _is_compared(self, value: object) -> bool:
-        return self._compares_data and is_data(self._catalog, value) and not is_random_source(type(value))
+        return self._compares_data and is_watched(self._catalog, value) and not is_random_source(type(value))
 
     def _is_opaque(self, name: str, value: object) -> bool:
         """Return whether a value may hold state that cannot be seen. A socket, a lock or a font does not."""
         cls = type(value)
         if is_data(self._catalog, value) or issubclass(cls, io.IOBase | type | enum.Enum):
             return False
+        if is_unknown_container(self._catalog, cls):  # only a constant's contents need no storing
+            return not (name.isupper() and is_watched(self._catalog, value))
         if hasattr(cls, "__next__") or cls.__module__ in _OPAQUE_CONTAINERS or libraries.is_physics_space(cls):
             return True
         bases = [each for each in cls.__mro__ if each.__module__ not in ("builtins", "abc", "typing")]

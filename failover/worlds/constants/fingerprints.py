@@ -13,6 +13,7 @@ from contextlib import suppress
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
+from failover.worlds.annotated.recent_types import SENTINEL
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.snapshots import inspected_kind, lasting_attributes
 from failover.worlds.format import ATOMS
@@ -107,7 +108,7 @@ class Fingerprinter:
 
     def _digest(self, value: Any, depth: int) -> _Digest | None:
         """Return None for an image or the like, and for None, so that loading an image changes nothing."""
-        if value is None:
+        if value is None or (issubclass(type(value), SENTINEL) and id(value) in self._catalog.unhashed):
             return None
         if type(value) is str:
             return _Digest(_hash(self._without_folder(value)), is_label=True)
@@ -179,7 +180,7 @@ class Fingerprinter:
         if cls is functools.partial:
             return [("function", value.func), *enumerate(value.args), *value.keywords.items()]
         kind = inspected_kind(self._catalog, cls)
-        if kind is None:
+        if kind is None or kind.codec_name == "frozendict":  # the hashes of failover 0.7.0 leave it out
             return None
         parts: list[tuple[Any, Any]] = list(lasting_attributes(kind, value).items())
         with suppress(Exception):  # a constant need not be storable

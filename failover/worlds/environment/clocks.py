@@ -29,7 +29,7 @@ from failover.worlds.notices import Notices
 Clock = Callable[[], float]
 
 UNPATCHED_ADVICE = (
-    "room_clock cannot replace a clock that is imported lazily or inside a function, or that an object has "
+    "room_clock cannot replace a clock that is imported inside a function, or that an object has "
     "captured; import it at the top of the module, and look it up on each call, as in `lambda: time.time()`"
 )
 
@@ -82,7 +82,7 @@ def install_clock(package: ModuleType, notices: Notices) -> None:
     if not any(each in _patched for each in modules):
         raise UsageError(
             f"room_clock({package.__name__}) found no clock to replace; pass the module that reads the time, "
-            "which must import time, datetime or pygame at its top, and not lazily"
+            "which must import time, datetime or pygame at its top"
         )
 
 

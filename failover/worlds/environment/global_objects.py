@@ -13,8 +13,8 @@ from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.kinds import Kind
-from failover.worlds.catalog.namespaces import label_of, namespaces_in, variables
-from failover.worlds.catalog.snapshots import Snapshot
+from failover.worlds.catalog.namespaces import label_of, namespaces_in, watched_variables
+from failover.worlds.catalog.snapshots import IMMUTABLE, Snapshot
 from failover.worlds.notices import Notices
 
 _VALUES_MAX = 2_000
@@ -47,7 +47,7 @@ class GlobalObjects:
         self._reported: set[int] = set()
         own = catalog.find_modules().own
         for namespace in dict.fromkeys([*catalog.namespaces, *namespaces_in(own)]):
-            for name, root in variables(catalog, namespace).items():
+            for name, root in watched_variables(catalog, namespace).items():
                 self._add(namespace, name, root)
 
     def instances(self) -> list[object]:
@@ -78,7 +78,7 @@ class GlobalObjects:
         nameable = {id(root), *map(id, parts[0].items)} if parts else set()
         for part in parts:
             key = id(part.value)
-            if part.kind.base in (tuple, frozenset) or key in self._catalog.constants or _is_immutable(part.kind):
+            if key in self._catalog.constants or _is_immutable(part.kind):
                 continue
             is_adapted = part.kind.codec_name == "adapter"  # its `load` may return this very object
             if is_adapted and namespace not in self._catalog.namespaces:
@@ -129,4 +129,6 @@ class GlobalObjects:
 
 def _is_immutable(kind: Kind) -> bool:
     """Return whether a class is a built-in value such as `Decimal` or `Path`, which is safe to share."""
+    if kind.base in IMMUTABLE or kind.codec_name == "view":
+        return True
     return kind.cls in (range, complex) or kind.cls.__module__ in _IMMUTABLE_MODULES

@@ -7,13 +7,14 @@ from collections import OrderedDict, defaultdict, deque
 from collections.abc import Sequence
 from typing import Any
 
+from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.annotated.shapes import SIZE_MARGIN, far_too_large
 from failover.worlds.catalog.kinds import Kind
 from failover.worlds.format import STATE_MAX
 
 _SIZED = frozenset(
     (list, tuple, dict, set, frozenset, OrderedDict, defaultdict, deque, str, bytes, bytearray, array.array)
-)
+).union(FROZEN_DICT)
 
 
 class Budget:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import Any
 
+from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.catalog import Catalog
@@ -18,7 +19,7 @@ from failover.worlds.constants.identities import Resolver
 from failover.worlds.format import FormName, decode_form_untrusted
 from failover.worlds.graph import sprites
 
-_SAFE_FACTORIES = (list, dict, set, tuple, frozenset, deque)
+_SAFE_FACTORIES = (list, dict, set, tuple, frozenset, deque, *FROZEN_DICT)
 """Any other `default_factory` is the game's code, which stored bytes must not be able to call."""
 
 
@@ -70,6 +71,8 @@ class Form:
 def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None = None) -> Form | Constant:
     """Return the meaning of an encoded `FormName`. Raises Mismatch."""
     stored = decode_form_untrusted(data)
+    if stored.needs_python_315 and not FROZEN_DICT:
+        raise Mismatch("holds a frozendict, which needs Python 3.15 or later, but this computer has Python 3.14")
     handle = HANDLES_BY_NAME.get(stored.name)
     if handle is not None and stored == FormName(handle.name, codec=handle.codec_name):
         return Form(handle, handle.codec, (), is_verbatim=True)

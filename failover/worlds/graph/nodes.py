@@ -105,7 +105,7 @@ class RowWeights:
             codec = node.form.codec
             if codec is not None and codec.make is not None:
                 edges[row] = node.item_rows()
-                if codec.cls is frozenset:
+                if codec.keys is not None:
                     frozensets.add(row)
         hashing = _weights(edges, self._contents, (), {})
         _check_weights(hashing.values())  # a key's own `__hash__` can reach any of them
@@ -134,7 +134,8 @@ def check_nesting(
     comparing = {row: each.comparing for row, each in static.items()}
     weights = list(_weights(immutable, contents, (), hashing).values())
     # Adding one key can compare it with all the others, and comparing two frozensets can take quadratic time.
-    frozensets = edges(lambda codec: codec.cls is frozenset)
+    # The same goes for frozendicts.
+    frozensets = edges(lambda codec: codec.make is not None and codec.keys is not None)
     key_weights = _weights(immutable, contents, frozensets, comparing)
     weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes]
     _check_weights(weights)

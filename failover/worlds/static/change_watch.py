@@ -23,7 +23,7 @@ from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.classes import has_cached_property
 from failover.worlds.catalog.handles import HANDLES
 from failover.worlds.catalog.kinds import Kind
-from failover.worlds.catalog.snapshots import lasting_attributes
+from failover.worlds.catalog.snapshots import IMMUTABLE, lasting_attributes
 from failover.worlds.format import ATOMS, OBJECTS_MAX, STATE_MAX
 
 BATCH_SIZE = 500
@@ -147,7 +147,7 @@ class ChangeWatch:
 
     def _new_batches(self, kind: Kind, values: list[Any]) -> list[_Batch]:
         codec = kind.codec
-        if kind.cls in (tuple, frozenset):
+        if kind.cls in IMMUTABLE:
             return []
         if kind.cls in _CONTAINERS:
             return [_Batch(values, _probe_containers)]
