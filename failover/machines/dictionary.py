@@ -40,6 +40,8 @@ class Reads[K, V]:
 
     The local copy may lag slightly behind the host. Each call uses the latest view, so fetch `view` once if
     several reads must be consistent with each other.
+
+    Each read returns a copy, so changing it changes nothing in the dictionary. Use `update` for that.
     """
 
     def __init__(self, member: failover.Member | failover.MemberThread) -> None:
@@ -166,11 +168,13 @@ class Dictionary[K, V](Reads[K, V]):
             draft, failure = Draft(self.view), None
             try:
                 result = function(draft)
+                command = draft.command(with_writes=True)
             # Do not raise the error yet. This member can lag behind the host, so `function` may have failed only
             # because it read stale values.
             except Exception as error:
                 failure = error
-            if await self._send(draft.command(with_writes=failure is None), timeout):
+                command = draft.command(with_writes=False)
+            if await self._send(command, timeout):
                 if failure is not None:
                     raise failure
                 return result
@@ -218,8 +222,8 @@ class Dictionary[K, V](Reads[K, V]):
 class Draft[K, V]:
     """The transaction that `Dictionary.update` passes to your function. Read and write it like a dict.
 
-    A draft shows the dictionary as it was when the draft was created, plus the draft's own writes. A draft does
-    not support iteration.
+    A draft shows the dictionary as it was when the draft was created, plus the draft's own writes. Changing a
+    value in place, as in `draft["bag"].append("hat")`, is a write too. A draft does not support iteration.
 
     The writes are applied to the dictionary only if every key that your function read is still unchanged. If your
     function read a missing key, that key must still be missing.
@@ -228,7 +232,9 @@ class Draft[K, V]:
     def __init__(self, picture: DictionaryView[K, V]) -> None:
         self._view = picture
         self._read: dict[bytes, bytes | None] = {}
-        self._written: dict[bytes, bytes | None] = {}
+        self._values: dict[bytes, V | Absent] = {}
+        """The object for each key that was read or assigned. The function may have changed it in place since."""
+        self._assigned: set[bytes] = set()
 
     def __getitem__(self, key: K) -> V:
         value = self._lookup(key)
@@ -245,19 +251,22 @@ class Draft[K, V]:
         return self._lookup(key) is not ABSENT
 
     def __setitem__(self, key: K, value: V) -> None:
-        self._written[self._view.encode_key(key)] = self._view.encode_value(value)
+        coded = self._view.encode_key(key)
+        self._view.encode_value(value)  # this reports an invalid value at the line that assigns it
+        self._values[coded] = value
+        self._assigned.add(coded)
 
     def __delitem__(self, key: K) -> None:
         if key not in self:
             raise KeyError(key)
-        self._written[self._view.encode_key(key)] = None
+        self._values[self._view.encode_key(key)] = ABSENT
 
     def _lookup(self, key: K) -> V | Absent:
         coded = self._view.encode_key(key)
-        if coded in self._written:
-            return self._view.decode_value(self._written[coded])
-        value = self._read[coded] = self._view.tree.get(coded)
-        return self._view.decode_value(value)
+        if coded not in self._values:
+            self._read[coded] = self._view.tree.get(coded)
+            self._values[coded] = self._view.decode_value(self._read[coded])
+        return self._values[coded]
 
     def command(self, *, with_writes: bool) -> Command:
         """Build the command that applies this transaction.
@@ -265,7 +274,16 @@ class Draft[K, V]:
         If `with_writes` is false, the command writes nothing and only checks that the keys read are unchanged.
         """
         conditions = tuple((key, value_hash(value)) for key, value in self._read.items())
-        return Command(conditions, tuple(self._written.items()) if with_writes else ())
+        return Command(conditions, tuple(self._writes()) if with_writes else ())
+
+    def _writes(self) -> Iterator[tuple[bytes, bytes | None]]:
+        view = self._view
+        for key, value in self._values.items():
+            data = view.encode_value(value)
+            if key in self._assigned or (
+                data != self._read[key] and data != view.encode_value(view.decode_value(self._read[key]))
+            ):
+                yield key, data
 
 
 class Watch[K, V]:

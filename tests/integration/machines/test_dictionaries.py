@@ -126,6 +126,26 @@ async def test_an_update_that_raises_on_a_stale_view_is_retried(world):
     assert await other.update(lambda draft: draft["n"]) == 1
 
 
+async def test_an_update_commits_changes_that_were_made_in_place(world):
+    _, (board,) = await boards(world, 1)
+    await board.transact({}, {"bag": [], "table": {"used": 1}, "same": [1]})
+
+    def play(draft):
+        draft["bag"].append("hat")
+        assert draft.get("bag") == ["hat"]
+        draft["table"]["used"] += 5
+        draft["new"] = items = []
+        items.append(draft["same"][0])
+        return {board.view.encode_key("same")} & dict(draft.command(with_writes=True).writes).keys()
+
+    assert not await board.update(play), "a value that was only read is not written"
+    expected = {"bag": ["hat"], "table": {"used": 6}, "same": [1], "new": [1]}
+    assert dict(board.view) == expected
+    with pytest.raises(failover.UsageError):
+        await board.update(lambda draft: (draft["new"].clear(), draft["bag"].append(object())))
+    assert dict(board.view) == expected
+
+
 async def test_a_draft_is_read_and_written_like_a_dict(world):
     _, (board,) = await boards(world, 1)
 
