@@ -76,7 +76,7 @@ class StateMachine[View = object](Protocol):
     `NotAdmitted` before it becomes a member or receives any state. Witnesses and returning members are exempt.
 
     - `application_id: str`: identifies the game, such as "org.example.cards". The cluster refuses a program with
-      another id or with none, and one whose constructor creates a different initial state.
+      another id or with none. With or without an id, it refuses one whose initial state differs.
     - `max_members: int`: the maximum number of members. Disconnected members count, and witnesses do not. The host
       reads it at each admission, so it may be a property.
     - `refuse_join() -> str | None`: called on the host before it admits a new member, possibly several times.

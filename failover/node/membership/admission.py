@@ -48,7 +48,7 @@ def refusal_reason(context: NodeContext, joiner: MemberInfo, wrong_version: str 
         reason = (
             _ask(replica.machine, "refuse_joiner", name, versions.oldest, versions.newest)
             or wrong_version
-            or (DIFFERENT_START if replica.application_id and starts_differently(replica, joiner) else None)
+            or (DIFFERENT_START if _starts_differently(replica, joiner) else None)
         )
         if reason or _replaces_member(replica, joiner):
             return reason
@@ -70,7 +70,7 @@ def _replaces_member(replica: Replica, joiner: MemberInfo) -> bool:
     }
 
 
-def starts_differently(replica: Replica, joiner: MemberInfo) -> bool:
+def _starts_differently(replica: Replica, joiner: MemberInfo) -> bool:
     """Return whether the joiner's initial state is known to differ from this member's.
 
     Programs that support different versions of the rules may compute their digests differently, so their initial

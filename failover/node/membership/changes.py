@@ -367,14 +367,7 @@ class MembershipChanges:
         learners = membership.learners | {action.info.member}
         witnesses = frozenset({action.info.member} if isinstance(action, AdmitWitness) else ())
         record = self._record(caller, replace(action, info=without_description(action.info)))
-        is_appended = self._change(membership.voters, learners, record, witnesses)
-        if is_appended and admission.starts_differently(self._replica, action.info):
-            # A game without an application id is only warned. It might overwrite its initial state with its first
-            # command, and such games worked before initial states were compared.
-            log.warning(
-                "admitting %s despite a problem: %s", action.info.sanitized().name, admission.DIFFERENT_START
-            )
-        return is_appended
+        return self._change(membership.voters, learners, record, witnesses)
 
     def _activate(self, member: MemberId) -> bool:
         """Make an evicted member a learner again. Return False if the caller should try again later."""

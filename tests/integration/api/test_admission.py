@@ -231,10 +231,11 @@ async def test_a_different_initial_state_is_refused_with_the_cause_and_the_fix(w
     assert "constructor" in message and "context.random" in message
 
 
-async def test_a_game_without_an_id_is_warned_about_a_different_initial_state(world, caplog):
+async def test_a_different_initial_state_is_refused_without_an_id_too(world):
     founder = await world.open(create=True, machine=Shuffled())
-    await world.open(ticket=await founder.member.invite(), machine=Shuffled())
-    assert caplog.text.count("constructor is not deterministic") == 1
+    assert (
+        await refusal(world, ticket=await founder.member.invite(), machine=Shuffled()) == admission.DIFFERENT_START
+    )
 
 
 async def test_initial_states_are_compared_as_constructed_even_after_a_restore(world, caplog):
