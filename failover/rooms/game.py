@@ -10,11 +10,6 @@ from random import Random
 from typing import Any, ClassVar, Concatenate, Protocol, overload
 
 from failover import DeterministicRandom, FailoverError, UsageError
-from failover.logs import player_logger
-from failover.util.signatures import signature_of
-
-log = player_logger()
-
 
 ROLE = "_failover_role"
 """The attribute in which the decorators record whether a method is a move or a timer."""
@@ -40,7 +35,7 @@ class InvalidMove(FailoverError):
 
 
 class ActionsFailed(UsageError):
-    """`Game.actions` raised an exception, or did not return actions. It may be an older game's own helper."""
+    """`Game.actions` raised an exception, or did not return actions."""
 
 
 @dataclass(frozen=True)
@@ -555,27 +550,23 @@ class Game[State]:
             await host.sleep(BOT_DELAY_S)
             if host.is_clock_stopped:
                 continue
+            failure = None
             for bot in [each for each in host.players if each.is_bot and not each.has_left]:
                 try:
                     await host.send_random(bot.seat)
                 except InvalidMove:
                     pass  # another player has moved first
                 except ActionsFailed as error:
-                    if has_guests(self):
-                        raise
-                    log.warning("the bots make no moves, because %s", error)
-                    return
+                    failure = error  # the other bots still get their turn
+            if failure is not None:
+                raise failure
 
 
 def has_actions(game: type[Game[Any]]) -> bool:
-    """Return whether a game defines `Game.actions`, rather than a move or a helper that has the same name."""
-    if game.actions is Game.actions or hasattr(game.actions, ROLE) or not inspect.isfunction(game.actions):
-        return False
-    try:
-        signature_of(game().actions).bind(None, None)
-    except TypeError:
-        return False
-    return True
+    """Return whether a game defines `Game.actions`, rather than a move or a constant that has the same name."""
+    return (
+        game.actions is not Game.actions and inspect.isfunction(game.actions) and not hasattr(game.actions, ROLE)
+    )
 
 
 def has_guests(game: Game[Any]) -> bool:

@@ -6,6 +6,7 @@ import dataclasses
 import typing
 from typing import Any, TypeVar
 
+from failover import UsageError
 from failover.rooms.game import Game, Player, RoomRandom
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.saved_types import recorded_layout
@@ -42,11 +43,16 @@ def _state_type(kind: type[Game[Any]]) -> Any:
 
 
 def _listed_types(game: Any) -> list[object] | None:
-    """Return a game's `state_types`, or None if it has none, or predates them and keeps other data there."""
+    """Return a game's `state_types`, or None if it has none."""
     declared = game.state_types
-    if isinstance(declared, list | tuple) and (not declared or any(map(is_entry, declared))):
-        return list(declared)
-    return None
+    if declared is None:
+        return None
+    if not isinstance(declared, list | tuple) or (declared and not any(map(is_entry, declared))):
+        raise UsageError(
+            f"{game.__name__}.state_types must be a list of modules and classes, without quotes, as in "
+            f"`state_types = [model]`, got {declared!r:.80}"
+        )
+    return list(declared)
 
 
 class _SeedText(str):

@@ -13,7 +13,7 @@ from typing import Any
 
 from failover import MalformedBytes, UsageError, WrongVersion
 from failover.node.recovery.pauses.outage_watch import check_delay
-from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player
+from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player, has_actions
 from failover.rooms.protocol.state import RoomState, Timer
 from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
 from failover.rooms.rules.model import model_of, saved_world
@@ -117,7 +117,7 @@ class Message:
     """Converts events or live values. Unlike the state, each is sent whole, and decoded by its recipients."""
 
     def __init__(self, kind: type[Game[Any]], attribute: str, name: str, size_max: int, is_legacy: bool) -> None:
-        declared = _declared_type(kind, attribute)
+        declared = getattr(kind, attribute)
         self.converter = Converter(declared, name)
         self._name = name
         self._size_max = size_max
@@ -163,8 +163,7 @@ class Schema:
         self.codec = codec or new_codec(model_of(kind), is_test=is_strict, is_legacy=is_legacy)
         self.explain_misfit = explain_misfit
         self.observer = new_observer(self.codec)
-        lobby_type = _declared_type(kind, "lobby_type")
-        self.lobby = None if lobby_type is None else Converter(lobby_type, "lobby")
+        self.lobby = None if kind.lobby_type is None else Converter(kind.lobby_type, "lobby")
         self.event = Message(kind, "event_type", "event", PAYLOAD_MAX, is_legacy)
         self.live = Message(kind, "live_type", "live", LIVE_MAX, is_legacy)
         self._warnings = SharingWarnings(kind.__name__)
@@ -335,11 +334,29 @@ def _check_attributes(kind: type[Game[Any]]) -> None:
     check_delay(f"{name}.continue_after_s", kind.continue_after_s)
     if not isinstance(kind.guest_away_s, int | float) or not kind.guest_away_s >= 0:
         raise UsageError(f"{name}.guest_away_s must be a number of seconds, 0 or more, got {kind.guest_away_s!r}")
+    if kind.guests and isinstance(kind.guests, int | str) and not isinstance(kind.guests, bool):
+        raise UsageError(f"{name}.guests must be True or False, got {kind.guests!r:.80}")
+    for attribute in ("lobby_type", "event_type", "live_type"):
+        if isinstance(declared := getattr(kind, attribute), str | int | enum.Enum):
+            raise UsageError(f"{name}.{attribute} must be a type, without quotes, got {declared!r:.80}")
+    if has_actions(kind):
+        _check_actions(kind)
     for hook in _HOOKS:
         if inspect.iscoroutinefunction(getattr(kind, hook)):
             raise UsageError(f"{name}.{hook} must not be async")
     if not inspect.iscoroutinefunction(kind.run_on_host):
         raise UsageError(f"{name}.run_on_host must be async; write `async def run_on_host(self, host)`")
+
+
+def _check_actions(kind: type[Game[Any]]) -> None:
+    with suppress(TypeError):
+        signature_of(kind().actions).bind("state", "player")
+        if not inspect.iscoroutinefunction(kind.actions):
+            return
+    raise UsageError(
+        f"{kind.__name__}.actions must have the form `def actions(self, state, player)`, without async; if it is "
+        "a helper of your own, rename it"
+    )
 
 
 def _check_tick(name: str, function: Callable[..., Any]) -> None:
@@ -352,12 +369,6 @@ def _check_tick(name: str, function: Callable[..., Any]) -> None:
     raise UsageError(
         f"{function.__qualname__} must have the form `def {name}(self, state, ctx, dt)`, without async"
     )
-
-
-def _declared_type(kind: type[Game[Any]], attribute: str) -> Any:
-    """Return an attribute such as `event_type`, or its default if the game predates it and keeps a value there."""
-    declared = getattr(kind, attribute)
-    return getattr(Game, attribute) if isinstance(declared, str | int | enum.Enum) else declared
 
 
 def _new_lobby(kind: type[Game[Any]]) -> Any:

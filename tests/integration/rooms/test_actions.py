@@ -12,7 +12,7 @@ from failover import UsageError
 from failover.rooms import Game, InvalidMove, action, move
 from failover.rooms.local import LocalRoom
 from failover.rooms.rules.actions import match_offers
-from failover.testing import simulate
+from failover.testing import Violation, simulate
 
 
 @dataclass
@@ -99,31 +99,54 @@ def test_simulate_needs_no_play_function():
     assert simulate(Nim, seeds=[1], seconds=20).matches > 1
 
 
-def test_a_game_whose_own_attributes_are_named_like_the_type_declarations_still_runs():
-    class Weather(Nim):
-        event_type, lobby_type, live_type = "storm", "casual", 3
-
-    room = LocalRoom(Weather, ["Ada", "Ben"])
-    assert (room.phase, room.lobby) == ("playing", None)
+async def async_actions(self, state, player):
+    return []
 
 
-class Older(Nim):
-    """A game from before `Game.actions`, which has a helper with that name."""
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [
+        *(("state_types", each) for each in (trio, {trio}, ["trio"], "trio", Nim, {"STONES": 5})),
+        ("guests", 1),
+        ("guests", "yes"),
+        ("lobby_type", "Lobby"),
+        ("event_type", "Played"),
+        ("live_type", 3),
+        ("actions", lambda self, state: []),
+        ("actions", async_actions),
+    ],
+    ids=lambda value: str(value) if isinstance(value, str | int) else type(value).__name__,
+)
+def test_a_mistyped_setting_is_reported_when_the_game_opens(name, value):
+    with pytest.raises(UsageError, match=rf"Mistyped\.{name} must "):
+        LocalRoom(type("Mistyped", (Nim,), {name: value}), ["Ada", "Ben"])
 
-    def actions(self, state, seat):
-        return ["take", "wait"][seat]
+
+class Faulty(Nim):
+    def actions(self, state, player):
+        return ["take", "wait"][player]
 
 
-def test_a_game_whose_own_helper_is_named_actions_can_still_be_simulated():
-    with pytest.warns(UserWarning, match="make no moves, because Older.actions raised TypeError"):
-        assert simulate(Older, seeds=[1], seconds=10).matches == 1
+def test_an_exception_in_actions_fails_a_simulation():
+    with pytest.raises(Violation, match=r"Faulty\.actions raised TypeError"):
+        simulate(Faulty, seeds=[1], seconds=10)
 
 
-async def test_such_a_helper_causes_one_warning_in_a_match_with_a_bot(party, caplog):
-    ada = await party.open(Older, "Ada")
-    ada.room.add_bot()
+async def test_an_exception_in_actions_fails_only_that_call_in_a_live_match(party, caplog):
+    errors = [TypeError("once")]
+
+    class Flaky(Nim):
+        max_spectators = 1
+
+        def actions(self, state, player):
+            if errors:
+                raise errors.pop()
+            return super().actions(state, player)
+
+    ada = await party.open(Flaky, "Ada", plays=False)
+    for name in ("Left", "Right"):
+        ada.room.add_bot(name)
     await ada.room.start()
-    await trio.sleep(10)
-    assert [(each.levelname, each.message[:22]) for each in caplog.records] == [
-        ("WARNING", "the bots make no moves")
-    ]
+    await ada.until(lambda room: room.result in ("Left", "Right"))
+    [record] = caplog.records
+    assert "Flaky.actions raised TypeError" in str(record.exc_info[1])

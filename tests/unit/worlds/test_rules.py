@@ -311,9 +311,9 @@ def test_a_plain_class_a_cycle_and_a_shared_object_all_point_to_state_types(mode
 
 
 @pytest.mark.parametrize("own", [["solid", "liquid"], 3, {"wall": Tile}, Tile, list(Tile), lambda self: []])
-def test_an_older_games_own_attribute_named_state_types_is_ignored(own):
-    first, second = annotated(list, [[]] * 2, state_types=own).state
-    assert first is not second
+def test_state_types_that_list_nothing_are_reported(own):
+    with pytest.raises(UsageError, match="state_types must be a list of modules and classes"):
+        annotated(list, [], state_types=own)
 
 
 def test_a_wrong_entry_is_named(model):

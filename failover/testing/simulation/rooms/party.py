@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import warnings
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random
 from typing import Any
 
 from failover.errors import UsageError
-from failover.rooms.game import ActionsFailed, Game, has_actions, has_guests
+from failover.rooms.game import Game, has_actions, has_guests
 from failover.rooms.protocol.state import SCREENS_MAX
 from failover.rooms.room import Room
 from failover.rooms.rules.actions import match_offers, random_call
@@ -49,24 +48,13 @@ class Scenario:
         other_places = SCREENS_MAX if guests else game.max_spectators
         members = max(members, game.min_players - self.guests, 1)
         self.members = min(members, self._laptop_seats + other_places)
-        self._has_acted = False
 
     def is_screen(self, number: int) -> bool:
         """Return whether a laptop only watches, so that the guests have seats."""
         return self.guests > 0 and number >= self._laptop_seats
 
     def _play_at_random(self, room: Room[Any], rng: Random) -> None:
-        try:
-            offers = match_offers(self.schema, room._frame.room, room.player)
-        except ActionsFailed as error:
-            if self._has_acted or has_guests(self.schema.game):
-                raise
-            # The game may be older than `Game.actions`, and use that name for a helper.
-            warnings.warn(f"the simulated players make no moves, because {error}", stacklevel=1)
-            self.play = None
-            return
-        if offers:
-            self._has_acted = True
+        if offers := match_offers(self.schema, room._frame.room, room.player):
             method, arguments = random_call(offers, rng)
             room.send(method, **arguments)
 
