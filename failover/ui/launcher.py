@@ -74,6 +74,14 @@ class Launcher:
             return saved_games(self._game, version=self._options.get("version", 1))
         return saved_rooms(self._game)
 
+    def list_all_saved(self) -> list[SavedRoom]:
+        """Return every copy on this computer, newest first. If you override `list_saved`, return its list."""
+        if type(self).list_saved is not Launcher.list_saved:
+            return self.list_saved()
+        if isinstance(self._game, str):
+            return saved_games(self._game, version=self._options.get("version", 1), everything=True)
+        return saved_rooms(self._game, everything=True)
+
     def load_name(self) -> str:
         """Return the name that the player last used in any game, or ""."""
         try:

@@ -17,6 +17,8 @@ from failover.ui.launcher import Launcher, OpenGame, Target, room_of
 
 NAME_BYTES_MAX = 64
 
+_KIND_LABELS = {"given up": "Earlier copy, ", "left": "Left ", "damaged": "Damaged, ", "newer": "Needs update, "}
+
 Place = Literal["name", "recent", "host", "code", "listed", "saved"]
 
 
@@ -34,6 +36,8 @@ class StartModel:
         """The contents of the field for a code or a ticket."""
         self.saved: list[SavedRoom] = []
         """The games that the player can continue, newest first."""
+        self.all_saved: list[SavedRoom] = []
+        """Every copy on this computer, newest first, including those that were left, given up or damaged."""
         self.listed: tuple[ListedGame, ...] | None = None
         """With `listed=True`, the games on the local network. It is None until `poll` has searched once."""
         self.search_error: str = ""
@@ -87,8 +91,18 @@ class StartModel:
             self._open(recent, "recent", "Opening the saved game")
 
     def resume(self, saved: SavedRoom) -> None:
-        """Start opening an item of `saved`, under the name with which it was played."""
+        """Start opening an item of `saved` or `all_saved`, under the name with which it was played."""
         self._open(saved, "saved", "Opening the saved game")
+
+    def delete(self, saved: SavedRoom) -> None:
+        """Delete an item of `all_saved`, after you have asked `delete_question`. A failure sets `error`."""
+        self.cancel()
+        self.error = ""
+        try:
+            saved.delete()
+        except FailoverError as error:
+            self._fail("saved", _explain(error))
+        self._list_saved()
 
     def cancel(self) -> None:
         """Stop waiting for the game that is being opened, if any."""
@@ -153,7 +167,18 @@ class StartModel:
             others.remove(saved.name)
         players = f"{saved.name} with {', '.join(others)}" if others else saved.name
         when = datetime.fromtimestamp(saved.saved_at)
-        return players, f"{'Ended ' if saved.has_ended else ''}{when:%b} {when.day}, {when:%H:%M}"
+        label = _KIND_LABELS.get(saved.kind, "Ended " if saved.has_ended else "")
+        is_this_year = when.year == datetime.now().year
+        return players, f"{label}{when:%b} {when.day}, {f'{when:%H:%M}' if is_this_year else when.year}"
+
+    @classmethod
+    def delete_question(cls, saved: SavedRoom) -> str:
+        """Return the sentences that ask whether to delete a saved game, and say who else may need it."""
+        players, when = cls.describe(saved)
+        question = f"Delete the game of {players} ({when})? You cannot undo this."
+        if saved.may_be_needed:
+            return f"{question} The other players may need this copy to continue with all of the moves."
+        return f"{question} No other player needs this copy."
 
     def _on_unread(self, events: Sequence[object], prompt: object) -> None:
         for event in events:
@@ -164,6 +189,7 @@ class StartModel:
         """Keep the order of the previous list, so that a canceled attempt does not change the games' numbers."""
         places = {each.path: place for place, each in enumerate(self.saved)}
         self.saved = sorted(self._launcher.list_saved(), key=lambda each: places.get(each.path, -1))
+        self.all_saved = self._launcher.list_all_saved()
         self._interrupted = [each for each in self.saved if each.was_interrupted()]
         self._interrupted.sort(key=lambda each: each.played_at or each.saved_at, reverse=True)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
 from collections.abc import Callable
@@ -10,6 +11,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from failover import Prompt
+from failover.rooms import SavedRoom
 from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
 from failover.ui.start_model import Place, StartModel
@@ -17,6 +19,8 @@ from failover.ui.theme import Theme
 
 WIDTH = 440
 ROWS_PER_PAGE = 2
+ALL_SAVED_PER_PAGE = 5
+ALL_SAVED_WIDTH = 520
 LENGTHS_MAX = {"name": 64, "code": 4096}
 
 
@@ -44,6 +48,10 @@ class StartView(Screen):
         self._dots = ""
         self._size = (0, 0)
         self._choices: object = None
+        self._saved_page: int | None = None
+        """The page of all saved games that replaces the fields, if the player has asked for that."""
+        self._deleting: SavedRoom | None = None
+        """The game about which the screen is asking."""
         self._select_field(self._first_choice() if model.name else "name")
 
     def update(self, size: Size, now: float) -> None:
@@ -57,7 +65,7 @@ class StartView(Screen):
             self._size = (0, 0)
             self._select_field("" if prompt else self._first_choice())
             self._delay_clicks()
-        card = self._centered(partial(self._build_prompt, prompt) if prompt else self._build, size)
+        card = self._centered(self._current_builder(), size)
         if self.cards and size == self._size:  # a message must not move the buttons above it
             card = card.moved_to(card.rect.x, min(self.cards[0].rect.y, size[1] - card.rect.height - MARGIN / 2))
         self._size = size
@@ -81,8 +89,8 @@ class StartView(Screen):
             case "return":
                 self._submit()
             case "escape":
-                self._model.cancel()
-            case "paste":
+                self._go_back()
+            case "paste" if self._saved_page is None:
                 self._paste(self._selected)
             case "select all":
                 self._is_all_marked = True
@@ -104,12 +112,37 @@ class StartView(Screen):
     def _submit(self) -> None:
         buttons = self._buttons(self.cards[0]) if self.cards else {}
         button = buttons.get("join" if self._selected == "code" else self._selected)
+        is_delayed = self._saved_page is not None and not self._model.progress
         if self._selected == "name":
             self._select_field(self._first_choice())
-        elif button and (button.is_enabled or self._model.prompt):  # a prompt delays only the mouse
+        elif button and (button.is_enabled or self._model.prompt or is_delayed):  # a delay affects only the mouse
             self._activate(button)
 
+    def _go_back(self) -> None:
+        if self._model.progress or self._saved_page is None:
+            self._model.cancel()
+        elif self._deleting is not None:
+            self._show(self._saved_page)
+        else:
+            self._show(None)
+
+    def _show(self, saved_page: int | None, deleting: SavedRoom | None = None) -> None:
+        """Switch between the fields, a page of all saved games, and the question about one of them."""
+        self._model.cancel()
+        self._model.error = ""
+        self._saved_page = saved_page
+        self._deleting = deleting
+        self._size = (0, 0)
+        self._select_field(self._first_choice())
+        self._delay_clicks()
+
+    def _delete(self, saved: SavedRoom) -> None:
+        self._show(self._saved_page)
+        self._model.delete(saved)
+
     def _first_choice(self) -> str:
+        if self._saved_page is not None:
+            return "back"
         return "recent" if self._model.recent and not self._model.code else "code"
 
     def _select_field(self, name: str) -> None:
@@ -142,6 +175,51 @@ class StartView(Screen):
 
     def _turn_page(self, place: Place) -> None:
         self._pages[place] += 1
+
+    def _current_builder(self) -> Callable[[Style], Card]:
+        if self._model.prompt is not None:
+            return partial(self._build_prompt, self._model.prompt)
+        if self._deleting is not None:
+            return partial(self._build_question, self._deleting)
+        if self._saved_page is not None:
+            return partial(self._build_all_saved, self._saved_page)
+        return self._build
+
+    def _build_all_saved(self, page: int, style: Style) -> Card:
+        model = self._model
+        card = CardBuilder(style, ALL_SAVED_WIDTH, padding=24)
+        card.append_heading("All saved games", style.theme.text, size=26)
+        page_count = max(1, math.ceil(len(model.all_saved) / ALL_SAVED_PER_PAGE))
+        page = min(page, page_count - 1)  # the last page may have lost its only game
+        for index, saved in list(enumerate(model.all_saved))[page * ALL_SAVED_PER_PAGE :][:ALL_SAVED_PER_PAGE]:
+            rect = Rect(card.right - 68, card.y, 68, BUTTON_HEIGHT)
+            row = _Row(f"open {index}", *model.describe(saved), partial(model.resume, saved))
+            self._append_row(card, "saved", row, margin=rect.width + GAP)
+            card.add_button(
+                rect, Button(f"delete {index}", "Delete", partial(self._show, page, saved)), SMALL_SIZE
+            )
+        if not model.all_saved:
+            card.append_paragraph("There are no saved games.", style.theme.hint)
+        self._append_status(card, "saved")
+        card.y += GAP
+        buttons = [Button("back", "Back", partial(self._show, None))]
+        if page_count > 1:
+            label = f"{'Next' if page + 1 < page_count else 'First'} page ({page + 1} of {page_count})"
+            buttons.append(Button("next page", label, partial(self._turn_saved_page, (page + 1) % page_count)))
+        card.append_buttons(buttons)
+        return card.finish()
+
+    def _turn_saved_page(self, page: int) -> None:
+        self._saved_page = page
+
+    def _build_question(self, saved: SavedRoom, style: Style) -> Card:
+        card = CardBuilder(style, WIDTH, padding=24)
+        card.append_heading("Delete a saved game", style.theme.text, size=26)
+        card.append_paragraph(self._model.delete_question(saved), style.theme.text)
+        card.y += GAP
+        keep = Button("back", "Keep it", self._go_back, is_main=True)
+        card.append_buttons([keep, self._guarded(Button("delete", "Delete it", partial(self._delete, saved)))])
+        return card.finish(border=style.theme.warning)
 
     def _build_prompt(self, prompt: Prompt[Any], style: Style) -> Card:
         card = CardBuilder(style, WIDTH, padding=24)
@@ -252,6 +330,10 @@ class StartView(Screen):
         ]
         if rows or model.place == "saved":
             self._append_list(card, "saved", f"Or continue {'another' if recent else 'a'} game", rows)
+        if model.all_saved:
+            button = Button("all saved", "All saved games", partial(self._show, 0))
+            card.add_button(Rect(card.left, card.y - GAP / 2, 128, 24), button, SMALL_SIZE)
+            card.y += 24 + GAP
 
     def _append_list(self, card: CardBuilder, place: Place, caption: str, rows: list[_Row]) -> None:
         if self._pages[place] * ROWS_PER_PAGE >= len(rows):
@@ -271,14 +353,19 @@ class StartView(Screen):
         self._append_status(card, place)
         card.y += GAP
 
-    def _append_row(self, card: CardBuilder, place: Place, row: _Row, *, is_main: bool = False) -> None:
+    def _append_row(
+        self, card: CardBuilder, place: Place, row: _Row, *, is_main: bool = False, margin: float = 0
+    ) -> None:
         style = card.style
         middle = card.y + BUTTON_HEIGHT / 2
+        rect = Rect(card.left, card.y, card.inner_width - margin, BUTTON_HEIGHT)
         button = self._opening_button(place, Button(row.name, "", row.run, is_main=is_main))
-        card.add_button(Rect(card.left, card.y, card.inner_width, BUTTON_HEIGHT), button)
+        if self._saved_page is not None and button.is_enabled:  # a double click may have opened the page
+            button = self._guarded(button)
+        card.add_button(rect, button)
         detail_color = style.theme.text if is_main else style.theme.hint
-        card.add_text(row.detail, card.right - 12, middle, detail_color, SMALL_SIZE, align="right")
-        width = card.inner_width - 36 - style.width_of(row.detail, SMALL_SIZE)
+        card.add_text(row.detail, rect.x + rect.width - 12, middle, detail_color, SMALL_SIZE, align="right")
+        width = rect.width - 36 - style.width_of(row.detail, SMALL_SIZE)
         text = style.shorten(row.text[:100], width, is_bold=is_main)
         card.add_text(text, card.left + 12, middle, style.theme.text, is_bold=is_main)
         card.y += BUTTON_HEIGHT + GAP

@@ -80,6 +80,8 @@ def _list_games(model: StartModel, default: SavedRoom | None) -> dict[str, Calla
         games[str(number)] = partial(model.resume, saved)
         if saved != default:
             _write(f"  Type {number} to {_describe_saved(saved)}.")
+    if model.all_saved:
+        _write("  Type /saved to see all saved games, or to delete one.")
     if model.is_listed:
         _write("Searching this network for games...")
         for _ in range(2):  # the first result may be as old as the previous question
@@ -103,18 +105,51 @@ def _describe_saved(saved: SavedRoom) -> str:
     return f"continue as {players} ({when})"
 
 
-def _ask_for_game(model: StartModel) -> OpenGame | None:
+def _ask_about_saved(model: StartModel) -> SavedRoom | None:
+    """List all saved games, and delete some. Return the one that the player wants to continue, if any."""
+    while model.all_saved:
+        games = {str(number): each for number, each in enumerate(model.all_saved, 1)}
+        for number, saved in games.items():
+            players, when = model.describe(saved)
+            _write(f"  {number}. {players} ({when})")
+        answer = _keyboard.ask("Type a number to continue, /delete and a number, or nothing to go back: ").lower()
+        if not answer or answer in games:
+            return games.get(answer)
+        if (chosen := games.get(answer.removeprefix("/delete").strip())) is None:
+            _write(f"There is no such game. To delete the last one, type: /delete {len(games)}")
+        elif _keyboard.ask(f"{model.delete_question(chosen)} Type yes to delete it: ").lower() == "yes":
+            model.delete(chosen)
+            _write(model.error or "The game was deleted.")
+        else:
+            _write("The game was kept.")
+    _write("There are no saved games.")
+    return None
+
+
+def _start_game(model: StartModel) -> bool:
+    """Ask for a game, and start opening it. Return False if the question must be asked again."""
     recent = model.recent if sys.stdin.isatty() else None  # a piped answer cannot depend on what was played today
     question = "Enter a code to join a game, or nothing to host one: "
     if recent is not None:
         question = f"Press Enter to {_describe_saved(recent)}.\n"
         question += "Or enter a code to join a game, or /host to host one: "
     answers = {"": model.resume_recent if recent else model.host, "/host": model.host}
-    model.code = "/search"
-    while model.code.lower() == "/search":
-        games = _list_games(model, recent)
-        model.code = _keyboard.ask(question)
-    (answers | games).get(model.code.lower(), model.join)()
+    games = _list_games(model, recent)
+    model.code = _keyboard.ask(question)
+    if model.code.lower() == "/search":
+        return False
+    if model.code.lower() != "/saved":
+        (answers | games).get(model.code.lower(), model.join)()
+    elif (saved := _ask_about_saved(model)) is not None:
+        model.resume(saved)
+    else:
+        return False
+    return True
+
+
+def _ask_for_game(model: StartModel) -> OpenGame | None:
+    while not _start_game(model):
+        pass
     _write(f"{model.progress}...")
     try:
         while (opened := model.poll()) is None and model.progress:

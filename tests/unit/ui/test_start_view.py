@@ -9,7 +9,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from failover import BadTicket, Choice, ListedGame, Prompt, StorageCorrupt, Unreachable, UsageError
+from failover import BadTicket, Choice, ListedGame, Prompt, StorageCorrupt, StorageInUse, Unreachable, UsageError
 from failover.hosting import Hosting
 from failover.rooms import MoveRejected, SavedRoom
 from failover.ui import Launcher, StartModel, Theme
@@ -24,6 +24,8 @@ class Window:
     """A start screen whose launcher is this object."""
 
     has_server = False
+    hidden = ()
+    now = 0
 
     def __init__(self, name="", saved=(), *, age_s=2 * DAY_S, is_listed=False):
         self.name = name
@@ -45,6 +47,9 @@ class Window:
     def list_saved(self):
         return self.saved
 
+    def list_all_saved(self):
+        return [*self.saved, *self.hidden]
+
     def start_searching(self):
         self.search = Future()
         return self.search
@@ -60,7 +65,7 @@ class Window:
 
     def draw(self):
         opened = self.model.poll()
-        self.view.update(SIZE, 0)
+        self.view.update(SIZE, self.now)
         check_fits(self.view, SIZE)
         return opened
 
@@ -208,7 +213,9 @@ def test_any_saved_game_opens_with_one_click_even_without_a_name():
 
 def test_a_returning_player_continues_with_enter():
     window = Window("ada ", saved=["Cyn", "Dev"], age_s=DAY_S - 60)
-    assert re.search(r"ada +Continue with Ben, Cyn .* another game Ada with Ben, Dev$", labels(window))
+    assert re.search(
+        r"ada +Continue with Ben, Cyn .* another game Ada with Ben, Dev All saved games$", labels(window)
+    )
     assert [button.name for _, button in window.view.cards[0].targets if button.is_main] == ["recent"]
     window.type("", "return")
     assert window.requests == [("ada", window.saved[0])]
@@ -241,7 +248,7 @@ def test_a_launcher_of_the_game_may_omit_the_initializer():
 
 def labels(window):
     """Return the screen's text without the dates."""
-    return re.sub(r"\w+ \d+, \d\d:\d\d ", "", text_of(window.view))
+    return re.sub(r"\w+ \d+, (\d\d:\d\d|\d{4}) ", "", text_of(window.view))
 
 
 @pytest.mark.parametrize("keys", [(), ("shift+tab", "return")], ids=["at once", "after the name"])
@@ -286,3 +293,56 @@ def test_nothing_is_searched_unless_the_author_asks_for_it():
     window = Window("Ada")
     assert not hasattr(window, "search")
     assert "network" not in text_of(window.view)
+
+
+def wait_for_clicks(window):
+    for _ in range(10):
+        window.now += 1
+        window.draw()
+
+
+def test_every_copy_can_be_opened_from_the_list_of_all_saved_games():
+    window = Window("Ada", saved=["Cyn"] * 5)
+    window.hidden = [replace(window.saved[0], path=Path("old"), kind="given up", saved_at=1e9)]
+    window.model._list_saved()
+    window.click("all saved")
+    window.click("open 0")
+    assert window.requests == [], "the second half of a double click opens nothing"
+    wait_for_clicks(window)
+    window.click("next page")
+    assert re.search(r"Earlier copy, Sep \d, 2001", text_of(window.view))
+    window.click("open 5")
+    assert window.requests == [("Ada", window.hidden[0])]
+    window.fail(StorageCorrupt("it is damaged"))
+    assert "It is damaged." in text_of(window.view)
+    window.type("", "escape")
+    assert "Host a game" in text_of(window.view)
+
+
+@pytest.mark.parametrize("may_be_needed", [False, True])
+def test_a_game_is_deleted_only_after_a_question_that_says_who_needs_it(monkeypatch, may_be_needed):
+    window = Window("Ada", saved=["Cyn", "Dev"])
+    window.saved[1] = replace(window.saved[1], may_be_needed=may_be_needed)
+    window.model._list_saved()
+    monkeypatch.setattr(SavedRoom, "delete", lambda saved: window.saved.pop(window.saved.index(saved)))
+    window.click("all saved")
+    window.click("delete 1")
+    assert "Delete the game of Ada with Ben, Dev" in text_of(window.view)
+    assert ("The other players may need this copy" in text_of(window.view)) == may_be_needed
+    window.click("delete")  # the second half of a double click
+    window.type("", "return")
+    assert len(window.saved) == 2
+    window.click("delete 1")
+    wait_for_clicks(window)
+    window.click("delete")
+    assert [each.path.name for each in window.model.saved] == ["Cyn"]
+    assert "Dev" not in text_of(window.view)
+
+
+def test_a_game_that_cannot_be_deleted_stays_in_the_list(monkeypatch):
+    window = Window("Ada", saved=["Cyn"])
+    monkeypatch.setattr(SavedRoom, "delete", Mock(side_effect=StorageInUse("This game is open.")))
+    window.click("all saved")
+    window.click("delete 0")
+    window.type("", "tab", "return")
+    assert "Ada with Ben, Cyn Delete This game is open." in text_of(window.view)

@@ -70,6 +70,46 @@ def test_a_match_is_continued_after_a_crash():
     assert "nothing to host one: Starting the game" in output  # a piped empty line never continues a game
 
 
+def test_a_saved_game_is_deleted_only_after_a_yes(rooms_folder):
+    with Program(*COMMAND) as ada:
+        ada.type("Ada", "")
+        ada.expect("Type /ready")
+        ada.type("/ready")
+        ada.expect("count 0")
+    output = run(b"\n/saved\n/delete 2\n/delete 1\n\n", "utf-8")
+    for expected in ("Type /saved", "1. Ada (", "There is no such game.", "No other player needs", "was kept"):
+        assert expected in output
+    assert "count 0" in run(b"\n/saved\n1\n", "utf-8")
+    assert "The game was deleted.\nThere are no saved games." in run(
+        b"\n/saved\n/delete 1\nyes\n", "utf-8"
+    ).replace("\r", "")
+    assert list(rooms_folder.glob("*/*.db")) == []
+
+
+def test_a_player_with_a_damaged_save_continues_in_the_same_seat(rooms_folder):
+    with Program(*COMMAND) as ada:
+        ada.type("Ada", "", "/ticket")
+        ticket = ada.expect(r"failover1-\S+")[0]
+        before = set(rooms_folder.glob("*/*.db"))
+        with Program(*COMMAND) as ben, Program(*COMMAND) as cyn:
+            ben.type("Ben", ticket)
+            ben.expect("Type /ready")
+            [damaged] = set(rooms_folder.glob("*/*.db")) - before
+            cyn.type("Cyn", ticket)
+            cyn.expect("Type /ready")
+            for player in (ada, ben, cyn):
+                player.type("/ready")
+            ben.expect("count 0")
+            assert ben.finish() == 0
+            damaged.write_bytes(bytes(4096))
+            with Program(*COMMAND) as back:
+                back.type("Ben", ticket)
+                back.expect(f"is damaged.*{damaged.name}")
+                back.type("add")
+                ada.expect("count 1")
+    assert damaged.read_bytes() == bytes(4096)
+
+
 @pytest.mark.parametrize(("is_interactive", "answer"), [(True, "1"), (False, "K7QF-3MDA")])
 def test_a_listed_game_has_a_number_only_in_an_interactive_terminal(monkeypatch, capsys, is_interactive, answer):
     monkeypatch.setattr(sys, "stdin", Mock(isatty=lambda: is_interactive))
