@@ -177,7 +177,7 @@ _SECTIONS = {
     "Game": ("players", "bots", "bot_skill", "bot_delay", "size", "turn", "rounds"),
     "Display": ("window", "no_sound", "anim", "low_motion", "terminal", "dev"),
     "Automatic play": ("headless", "skill", "pace"),
-    "Network": ("port", "bind", "addresses", "relay", "map_port"),
+    "Network": ("listed", "port", "bind", "addresses", "relay", "map_port"),
 }
 
 

@@ -29,6 +29,7 @@ from demo_game.window import start
 @cli_options.player_options
 @cli_options.window_options
 @cli_options.game_options(alone=False)
+@click.option("--listed", is_flag=True, help="List the game on this network, so that anyone there can join it.")
 def host(**options: Any) -> None:
     """Host a game for your friends.
 
@@ -98,10 +99,13 @@ def run_session(
         config = replace(
             session_config(options, journal), ticket=ticket, create=create, setup_commands=setup_commands
         )
+        config = replace(config, is_listed=options.get("listed", False))
         if not options["headless"] and not options["terminal"] and start.has_display():
             # A window decides for each game whether it is solo, because it can host another one afterward.
             auto = config.data if config.plays is not None else None
-            first = start.LaunchOptions(create and not alone, alone, ticket, data=options["data"], auto=auto)
+            first = start.LaunchOptions(
+                create and not alone, alone, ticket, data=options["data"], auto=auto, listed=config.is_listed
+            )
             start.show(cli_options.window_settings(options), first, lambda: config, cli_options.given_name())
             return
         config = config.as_solo() if alone else config

@@ -51,6 +51,8 @@ class SessionConfig:
     """Whether this is a game against bots, which starts automatically and has no invitation."""
     is_listed: bool = False
     """Whether the lobby appears in the menus on the local network, so that anyone there can join."""
+    is_in_window: bool = False
+    """Whether the player has a window, which offers a ticket for late spectators only on request."""
     dev: bool = False
     """Whether other players may crash this process while it is the host, for testing."""
     fitness: int | None = None
@@ -77,7 +79,7 @@ class SessionConfig:
         A script can pass that ticket to late spectators. A listed game has only the ticket that belongs to its
         code, because anyone on the network could have obtained it.
         """
-        return self.create and not self.solo and not (self.is_listed and self.has_code)
+        return self.create and not self.solo and not ((self.is_listed or self.is_in_window) and self.has_code)
 
     @property
     def is_on_loopback(self) -> bool:

@@ -157,14 +157,17 @@ class Game:
         """Copy text to the clipboard."""
         self._services.copy(text)
 
-    def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Create, join or resume a game, and show the loading screen."""
+    def open_table(
+        self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None, listed: bool = False
+    ) -> None:
+        """Create, join or resume a game, and show the loading screen. Anyone can join a `listed` game."""
         from demo_game.client.client import Client  # noqa: PLC0415 - imports the failover library
 
         self._close_table(for_good=False)  # a window takes part in only one game at a time
         self.typed = ticket or ""
         config = self._opener(ticket, solo, folder)
-        config = replace(config, name=self.saved.settings.name or config.name, is_listed=True, dev=self.dev)
+        name = self.saved.settings.name or config.name
+        config = replace(config, name=name, is_listed=listed, is_in_window=True, dev=self.dev)
         was_solo = any(game.solo and Path(game.folder) == config.data.absolute() for game in self.saved.games())
         config = config.as_solo() if solo or was_solo else self._with_saved_network(config)
         self.client = self._last_client = Client(

@@ -66,6 +66,7 @@ class LaunchOptions:
 
     Autoplay uses a separate folder so that it does not change the player's own settings and saved games.
     """
+    listed: bool = False
 
     @property
     def folder(self) -> Path | None:
@@ -120,7 +121,7 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
         if first.replay is not None:
             game.go("replay", str(first.replay))
         elif first.is_table:
-            game.open_table(ticket=first.ticket, solo=first.solo, folder=first.folder)
+            game.open_table(ticket=first.ticket, solo=first.solo, folder=first.folder, listed=first.listed)
 
     main.run(
         main.WindowOptions(

@@ -18,6 +18,7 @@ from demo_game.portability import replace_file
 from demo_game.rules.land import SIZES
 
 GAMES_MAX = 20
+"""How many games that are over or have not started are listed. A game in progress never drops out."""
 ANIMATIONS = ("slow", "fast", "off")
 ANIMATION_S = {"slow": 0.450, "fast": 0.180, "off": 0.0}
 
@@ -144,7 +145,8 @@ class Saved:
                     found.append(game)
             except TypeError, KeyError, ValueError, AttributeError:
                 continue
-        return sorted(found, key=lambda game: (not game.is_running, -game.at))[:GAMES_MAX]
+        found.sort(key=lambda game: (not game.is_running, -game.at))
+        return found[: sum(game.is_running for game in found) + GAMES_MAX]
 
     def remember(
         self, folder: Path, name: str, stage: str, *, solo: bool = False, people: tuple[str, ...] = ()
@@ -152,7 +154,7 @@ class Saved:
         """Add or update a game in the list of resumable games."""
         game = SavedGame(str(folder.absolute()), name, stage, time.time(), solo, people)
         others = [each for each in self.games() if each.folder != game.folder]
-        self.write("games.json", [asdict(each) for each in [game, *others][:GAMES_MAX]])
+        self.write("games.json", [asdict(each) for each in [game, *others]])
 
     def forget(self, folder: Path) -> None:
         """Remove a game from the list of resumable games."""

@@ -326,6 +326,15 @@ class Page:
                 x = box.x + 12 + self.frame_context.measure(before[first:], size, False)
                 self.draw(shapes.rectangle(x, y - size * 0.7, 1.5, size * 1.4, ink(TEXT)), 4)
 
+    def checkbox(self, name: str, box: Box, label: str, *, is_checked: bool) -> None:
+        """Add a box that the player can tick, with a label that is clickable too."""
+        lit = self.target(name, box)
+        y = box.middle[1]
+        self.panel(Box(box.x, y - 11, 22, 22), shapes.mixed(ROW, TEXT, 32 if lit else 16), radius=5.0)
+        if is_checked:
+            self.draw(glyphs.tick(box.x + 11, y, 15.0, ink(TEXT)), 2)
+        self.write(label, box.x + 32, y, 15.0, TEXT if lit or is_checked else QUIET, room=box.width - 32)
+
     def choice(self, name: str, box: Box, label: str, value: str, *, enabled: bool = True) -> None:
         """Add a labeled value with left and right arrows that step through the choices.
 

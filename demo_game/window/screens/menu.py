@@ -48,6 +48,7 @@ class Menu(Screen):
         }
         for field in self.fields.values():
             field.end()
+        self._wants_listing = False
         self._seen: object = None
         self._listed: tuple[failover.ListedGame, ...] = ()
 
@@ -91,10 +92,14 @@ class Menu(Screen):
             text = f"Up to {NAME_LENGTH_MAX} characters"
             page.write(text, inner.right, inner.y + 4, 15.0, AMBER, room=240, anchor="right")
         page.field("name", Box(inner.x, inner.y + 20, inner.width, 44), name, "Shown to other players")
-        host = Box(inner.x, inner.y + 78, inner.width, 56)
+        host = Box(inner.x, inner.y + 74, inner.width, 54)
         page.button("host", host, "Host a game", "Invite your friends", kind="quiet" if self._games else "main")
+        label = "List it on this network, so that anyone here can join"
+        page.checkbox(
+            "listed", Box(inner.x, host.bottom + 4, inner.width, 28), label, is_checked=self._wants_listing
+        )
         settings = self._context.saved.settings
-        y = inner.y + 150
+        y = inner.y + 168
         page.button("solo", Box(inner.x, y, inner.width, 54), "Play solo", "Against bots, with no time limit")
         rows = (
             ("bots", "Bots", str(settings.bots)),
@@ -157,12 +162,14 @@ class Menu(Screen):
 
     # --- input ---
 
-    def act(self, name: str) -> None:
+    def act(self, name: str) -> None:  # noqa: PLR0912  # one branch for each button
         self._save_name()
         context = self._context
         match name.split(" "):
             case ["host"]:
-                context.open_table()
+                context.open_table(listed=self._wants_listing)
+            case ["listed"]:
+                self._wants_listing = not self._wants_listing
             case ["solo"]:
                 context.open_table(solo=True)
             case ["rejoin", *number]:

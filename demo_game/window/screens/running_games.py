@@ -90,11 +90,14 @@ class RunningGames(Card):
     def __init__(self, context: ScreenContext) -> None:
         super().__init__(context)
         self._games = running_games(context.saved)
+        self._first = 0
 
     def fill(self, page: Page, box: Box) -> None:
         wide, high = (box.width - GAP) / 2, (box.height - 30) / ROWS
-        for number, game in enumerate(self._games):
-            column, row = divmod(number, ROWS)
+        if self._first >= len(self._games):
+            self._first = 0
+        for number, game in enumerate(self._games[self._first : self._first + 2 * ROWS], self._first):
+            column, row = divmod(number - self._first, ROWS)
             spot = Box(box.x + column * (wide + GAP), box.y + row * high, wide - 52, high - 6)
             lit = page.target(f"rejoin {number}", spot)
             page.panel(spot, mixed(LEAF, WHITE, 14) if lit else LEAF, radius=8.0)
@@ -106,7 +109,11 @@ class RunningGames(Card):
             page.write(people, spot.x + 28 + used, y, 15.0, WHITE, room=room, layer=2)
             page.button(f"forget {number}", Box(spot.right + 8, spot.y, 44, spot.height), "×", size=20.0)
         text = "× removes a game from this list. The others continue without you."
-        page.write(text, box.x, box.bottom - 8, 14.0, QUIET, room=box.width, layer=2)
+        page.write(text, box.x, box.bottom - 8, 14.0, QUIET, room=box.width - 180, layer=2)
+        if len(self._games) > 2 * ROWS:
+            left = len(self._games) - self._first - 2 * ROWS
+            spot = Box(box.right - 160, box.bottom - 28, 160, 32)
+            page.button("more", spot, f"{left} more" if left > 0 else "First page", size=15.0)
 
     def act(self, name: str) -> None:
         match name.split(" "):
@@ -115,5 +122,7 @@ class RunningGames(Card):
             case ["forget", number]:
                 self.context.saved.forget(Path(self._games[int(number)].folder))
                 self._games = running_games(self.context.saved)
+            case ["more"]:
+                self._first += 2 * ROWS
             case _:
                 super().act(name)

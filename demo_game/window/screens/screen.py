@@ -116,8 +116,10 @@ class ScreenContext(Protocol):
     def copy(self, text: str) -> None:
         """Copy text to the clipboard."""
 
-    def open_table(self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None) -> None:
-        """Create, join or resume a game, and show the loading screen."""
+    def open_table(
+        self, *, ticket: str | None = None, solo: bool = False, folder: Path | None = None, listed: bool = False
+    ) -> None:
+        """Create, join or resume a game, and show the loading screen. Anyone can join a `listed` game."""
 
     def leave_table(self, *, for_good: bool) -> None:
         """Leave the game and show the menu. The player keeps their seat unless `for_good` is True."""

@@ -291,7 +291,7 @@ def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cu
 
 @pytest.mark.long
 def test_listed_game_can_be_joined_and_its_lobby_survives_a_host_crash(screen: Screen) -> None:
-    host = hosted(screen)
+    host = hosted(screen, "--listed")
     others = []
     for name in ("Björn", "Chloé"):
         window = screen.open(name, "menu", "--anim", "off")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -71,6 +72,41 @@ def test_saved_games_dialog_lists_all_games_and_can_remove_one(desk: Desk) -> No
     assert isinstance(desk.game.top, RunningGames)
     desk.press("forget 5")
     assert [game.words for game in desk.game.saved.games()] == [f"round {k}" for k in (5, 4, 3, 2, 1)]
+
+
+def test_a_game_in_progress_never_drops_out_of_the_list(desk: Desk) -> None:
+    for number in range(23):
+        left(desk.game.saved, f"game {number}", f"round {number}", "Björn")
+    desk.game.show(Menu(desk.game))
+    desk.press("all games")
+    assert "Round 0" not in words_on(desk)
+    desk.press("more")
+    assert "Round 0" in words_on(desk)
+
+
+@pytest.mark.parametrize(
+    ("presses", "is_listed"),
+    [
+        (["host"], False),
+        (["listed", "host"], True),
+        (["listed", "listed", "host"], False),
+        (["listed", "rejoin"], False),
+    ],
+)
+def test_a_game_is_listed_only_if_its_creator_ticks_the_box(desk: Desk, monkeypatch, presses, is_listed) -> None:
+    left(desk.game.saved, "one", "round 1", "Björn")
+    client = Mock()
+    monkeypatch.setattr("demo_game.client.client.Client", client)
+    monkeypatch.setattr(
+        desk.game, "_opener", lambda ticket, solo, folder: SessionConfig("Ada", Path(), create=not folder)
+    )
+    desk.game.show(Menu(desk.game))
+    monkeypatch.setattr(desk.game, "go", Mock())
+    for name in presses:
+        desk.game.top.act(name)
+    desk.game.client = None
+    config = client.call_args.args[0]
+    assert (config.is_listed, config.has_lasting_ticket) == (is_listed, False)
 
 
 def test_data_folder_is_reused_until_it_contains_a_game(tmp_path: Path) -> None:
