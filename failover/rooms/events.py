@@ -102,7 +102,7 @@ class SeatRequested:
     """A phone without the guest's token has asked for a guest's seat. Only an owner gets this event.
 
     Pass it to `Room.approve` or `Room.decline`, or show `str(event)`, which leads to a page on this computer that
-    does the same. The request expires after five minutes.
+    does the same. A phone's request expires after five minutes.
     """
 
     name: str
@@ -115,9 +115,13 @@ class SeatRequested:
     """The page on which this computer can answer the request, or "" if it could not be opened."""
     id: bytes = field(default=b"", repr=False)
     """Identifies the request."""
+    is_screen: bool = False
+    """Whether this is instead the screen called `name`, which has joined a listed room and asks to be an owner."""
 
     def __str__(self) -> str:
         request = f"A phone asks for {self.name}'s seat (request {self.number})."
+        if self.is_screen:
+            request = f"The screen {self.name} asks to be an owner, who can kick players (request {self.number})."
         if not self.url:
             return request
         return f"{request} To answer, open {self.url} on this computer."

@@ -187,7 +187,7 @@ class Room[View, Lobby = Any, Live = Any]:
 
     @property
     def seat_requests(self) -> tuple[SeatRequested, ...]:
-        """The phones that are waiting for `approve` or `decline`, oldest first. Only an owner has any.
+        """The phones and screens that await `approve` or `decline`, oldest first. Only an owner has any.
 
         Until your program uses this property, the library prints each request on the terminal.
         """
@@ -483,12 +483,13 @@ class Room[View, Lobby = Any, Live = Any]:
     def approve(self, request: SeatRequested) -> Reply[None]:
         """Give a guest's seat, and with it the guest's view, to the phone that has asked for it.
 
-        Everyone gets a `SeatMoved` event, and the phone that had the seat can take it back.
+        Everyone gets a `SeatMoved` event, and the phone that had the seat can take it back. If
+        `request.is_screen`, this makes that screen an owner instead.
         """
         return self._send("approve", commands.AnswerClaim(request.id, True))
 
     def decline(self, request: SeatRequested) -> Reply[None]:
-        """Refuse a phone's request for a guest's seat."""
+        """Refuse a phone's request for a guest's seat, or a screen's request to be an owner."""
         return self._send("decline", commands.AnswerClaim(request.id, False))
 
     def continue_alone(self) -> Reply[None]:

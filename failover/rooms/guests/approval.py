@@ -17,11 +17,12 @@ from failover.http.connection_limiter import ConnectionLimiter
 from failover.http.messages import Request, Response
 from failover.http.site import Site
 from failover.logs import player_logger
-from failover.rooms.events import SeatRequested
-from failover.rooms.player.link import Link
+from failover.rooms.events import MoveRejected, SeatRequested
+from failover.rooms.player.link import Link, LinkState
 from failover.rooms.player.requests import send_command
+from failover.rooms.player.seat_requests import screen_number
 from failover.rooms.protocol.answers import CANNOT_APPROVE
-from failover.rooms.protocol.commands import MALFORMED, AnswerClaim
+from failover.rooms.protocol.commands import KEY_SIZE, MALFORMED, AnswerClaim
 from failover.rooms.protocol.view import RoomView
 
 log = player_logger()
@@ -59,7 +60,12 @@ class Approvals:
     async def run(self, listen: Listen, print_line: Callable[[str], None]) -> None:
         """Run until the room is closed."""
         notifier = self._link.notifier
-        await notifier.wait_until(self._pending)
+        await notifier.wait_until(lambda: self._pending() or self._awaits_approval())
+        if self._awaits_approval():
+            number = screen_number(self._member.id)
+            reason = f"This screen is not an owner until an owner at another computer approves request {number}."
+            notifier.announce(MoveRejected("join", reason))
+            await notifier.wait_until(self._pending)
         async with trio.open_nursery() as nursery:
             if not notifier.is_closed:
                 await nursery.start(self._serve, listen)
@@ -74,6 +80,12 @@ class Approvals:
                 announced = pending
                 await notifier.changed.wait()
             nursery.cancel_scope.cancel()
+
+    def _awaits_approval(self) -> bool:
+        room = self._member.state.room
+        if not room.unapproved or self._link.state is not LinkState.ENTERED:  # the log may still be replaying
+            return False
+        return any(each.id == self._member.id and not each.is_owner for each in room.waiting_screens())
 
     def _pending(self) -> tuple[SeatRequested, ...]:
         return self._link.seat_requests.pending(self._member.state.room, self._member.id)
@@ -98,7 +110,7 @@ class Approvals:
         host = request.header(b"host")
         if host.partition(":")[0] not in (LOOPBACK, "localhost"):  # DNS rebinding
             return _page(421, f"<p>Open this page at {self._link.seat_requests.url}.</p>")
-        action = re.fullmatch(r"/(approve|decline)/([0-9a-f]{32})", request.path)
+        action = re.fullmatch(r"/(approve|decline)/([0-9a-f]{32}|[0-9a-f]{64})", request.path)
         if request.method != "POST" or action is None:
             return self._list("")
         if request.header(b"origin") != f"http://{host}":  # another website has submitted the form
@@ -117,7 +129,8 @@ class Approvals:
         if outcome.error is not None:
             return outcome.error
         if command.is_approved:
-            return "The seat has moved to that phone."
+            is_screen = len(command.token_hash) == KEY_SIZE
+            return "That screen is now an owner." if is_screen else "The seat has moved to that phone."
         return "The request was declined."
 
     def _list(self, result: str) -> Response:
@@ -128,14 +141,19 @@ class Approvals:
 
 def _form(request: SeatRequested) -> str:
     name = f"<bdi>{escape(request.name)}</bdi>"
+    text = f"A phone asks for {name}'s seat, and would see everything that {name} sees."
+    witness = name
+    if request.is_screen:
+        text = f"The screen {name} asks to be an owner, who can start matches, kick players and approve phones."
+        witness = "someone you know"
     warning = ""
     if request.is_connected:
         warning = f"<p><b>{name}'s phone is connected right now, so this is probably someone else.</b></p>"
     return f"""
 <form method="post" action="/decline/{request.id.hex()}">
   <h2>Request {request.number}</h2>
-  <p>A phone asks for {name}'s seat, and would see everything that {name} sees.
-  Approve only if {name} shows you the number {request.number}.</p>
+  <p>{text}
+  Approve only if {witness} shows you the number {request.number}.</p>
   {warning}
   <button formaction="/approve/{request.id.hex()}">Approve</button> <button>Decline</button>
 </form>"""

@@ -13,13 +13,14 @@ from failover.rooms.game import InvalidMove, Player
 from failover.rooms.host import seating
 from failover.rooms.host.draft import Draft
 from failover.rooms.protocol.answers import NAME_TAKEN, GuestAnswer, Outcome, parse_guest_answer_untrusted
-from failover.rooms.protocol.commands import AnswerClaim
+from failover.rooms.protocol.commands import KEY_SIZE, AnswerClaim
 from failover.rooms.protocol.state import SEAT_MOVED, Claim, FormerPhone, Guest
 
 CLAIMS_MAX = 4
 """How many phones can be asking for one seat."""
 FORMER_PHONES_MAX = 4
 """How many former phones of one seat are remembered. The seat's first phone is always among them."""
+SCREEN_GONE = "That screen is no longer waiting for approval."
 NUMBERS = range(100, 1000)
 
 
@@ -48,12 +49,17 @@ def withdraw(draft: Draft, token_hash: bytes) -> None:
 
 
 def answer(draft: Draft, command: AnswerClaim, owner: Player) -> None:
-    """Approve or decline a claim."""
+    """Approve or decline a claim, or a screen."""
     if owner.is_guest:  # a guest could approve her own second tab
         raise InvalidMove("Only a player at a computer can do that.")
+    if command.token_hash in draft.room.unapproved:
+        _answer_screen(draft, command, owner)
+        return
     claim = draft.room.find_claim(command.token_hash)
     if claim is None:
-        raise InvalidMove("That phone is no longer asking for the seat.")
+        raise InvalidMove(
+            "That phone is no longer asking for the seat." if len(command.token_hash) < KEY_SIZE else SCREEN_GONE
+        )
     withdraw(draft, claim.token_hash)
     if not command.is_approved:
         return
@@ -61,6 +67,15 @@ def answer(draft: Draft, command: AnswerClaim, owner: Player) -> None:
         raise InvalidMove("That phone has joined under another name. Decline its request.")
     _set_rights(draft, {claim.token_hash}, can_take_back=True)
     _hand_over(draft, claim.guest_id, claim.token_hash)
+
+
+def _answer_screen(draft: Draft, command: AnswerClaim, owner: Player) -> None:
+    if owner.id in draft.room.unapproved and owner.id in draft.room.watchers:  # it only stands in for an owner
+        raise InvalidMove("This screen has not been approved itself, so it cannot answer for a screen.")
+    unapproved = draft.room.unapproved | {command.token_hash: False}
+    if command.is_approved:
+        del unapproved[command.token_hash]
+    draft.room = replace(draft.room, unapproved=unapproved).seated(draft.room.players, draft.room.spectators)
 
 
 def take_back(draft: Draft, token_hash: bytes) -> None:

@@ -121,7 +121,7 @@ class Referee:
         return None
 
     def _protect_creator(self, room: RoomState, person: Player | None, sender: Player) -> None:
-        """Anyone on the LAN can become an owner of a listed room with guests, by joining as a screen."""
+        """A stranger can become an owner of a listed room with guests, by taking the first seat or standing in."""
         if person is None or not (room.is_listed and room.public_id and sender.is_owner):
             return
         # A screen could also take a seat first, and would then outrank a creator who only watches.

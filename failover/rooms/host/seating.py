@@ -30,10 +30,17 @@ def check_place(draft: Draft) -> None:
 
 def admit(draft: Draft, newcomer: Player, *, plays: bool) -> None:
     """Add a person to the room, with a seat if they want one and one is free."""
+    if needs_approval(draft, newcomer):
+        draft.room = replace(draft.room, unapproved=draft.room.unapproved | {newcomer.id: True})
     _enqueue(draft, newcomer)
     if not plays:
         draft.room = draft.room.with_watcher(newcomer, draft.game)
     fill_seats(draft)
+
+
+def needs_approval(draft: Draft, newcomer: Player) -> bool:
+    """Return whether a newcomer may be a stranger at a computer. Even a player can become a screen later."""
+    return draft.room.is_listed and has_guests(draft.game) and not newcomer.is_guest
 
 
 def remove(draft: Draft, player: Player) -> None:
@@ -52,7 +59,9 @@ def replace_member(draft: Draft, former_id: bytes, new_id: bytes) -> None:
         return [replace(each, id=new_id) if each.id == former_id else each for each in people]
 
     watchers = tuple(new_id if each == former_id else each for each in room.watchers)
-    draft.room = replace(room, watchers=watchers).seated(renamed(room.players), renamed(room.spectators))
+    unapproved = {new_id if key == former_id else key: value for key, value in room.unapproved.items()}
+    room = replace(room, watchers=watchers, unapproved=unapproved)
+    draft.room = room.seated(renamed(room.players), renamed(room.spectators))
 
 
 def update_members(draft: Draft, people: Sequence[Presence]) -> None:

@@ -1,9 +1,14 @@
-"""The claims on guests' seats, as an owner at a computer sees them."""
+"""The claims on guests' seats and the screens that await approval, as an owner at a computer sees them."""
 
 from __future__ import annotations
 
 from failover.rooms.events import SeatRequested
 from failover.rooms.protocol.state import RoomState
+
+
+def screen_number(screen_id: bytes) -> int:
+    """Return the number of a screen's request. It has four digits, unlike that of a phone."""
+    return 1000 + int.from_bytes(screen_id) % 9000
 
 
 class SeatRequests:
@@ -17,7 +22,7 @@ class SeatRequests:
 
     def pending(self, room: RoomState, me: bytes) -> tuple[SeatRequested, ...]:
         """Return the requests that the person `me` may answer, oldest first."""
-        owner = room.find(me) if room.claims else None
+        owner = room.find(me) if room.claims or room.unapproved else None
         if owner is None or not owner.is_owner:
             return ()
         requests = []
@@ -25,6 +30,10 @@ class SeatRequests:
             if (guest := room.find(claim.guest_id)) is not None:
                 request = SeatRequested(guest.name, claim.number, guest.is_connected, self.url, claim.token_hash)
                 requests.append(request)
+        if not (me in room.unapproved and me in room.watchers):
+            for screen in room.waiting_screens():
+                number = screen_number(screen.id)
+                requests.append(SeatRequested(screen.name, number, False, self.url, screen.id, is_screen=True))
         return tuple(requests)
 
     def show(self, room: RoomState, me: bytes) -> tuple[SeatRequested, ...]:

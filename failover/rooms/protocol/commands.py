@@ -125,6 +125,7 @@ class AnswerClaim:
     """Gives a guest's seat to the phone that has claimed it, or declines to. A guest cannot send this."""
 
     token_hash: bytes
+    """The phone's token hash, or else the id of a screen that is asking to become an owner."""
     is_approved: bool
 
 

@@ -177,6 +177,11 @@ class RoomState:
     """Why the previous run failed, for as long as the players should see that."""
     ending: str = ""
     """The text with which a server script has ended the game. No server may start after that."""
+    unapproved: dict[bytes, bool] = field(default_factory=dict)
+    """The computers that have entered a listed room with guests, and that no owner has approved as a screen.
+
+    The value is False once an owner has declined. The screens in a room from an earlier release are all approved.
+    """
 
     @property
     def stage(self) -> int:
@@ -233,9 +238,12 @@ class RoomState:
         players = list(players)
         spectators = list(spectators)
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
-        ranked = sorted(people, key=lambda each: not each.is_connected)
+        strangers = [each for each in people if each.id in self.watchers and each.id in self.unapproved]
+        ranked = sorted((each for each in people if each not in strangers), key=lambda each: not each.is_connected)
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
-        owners += [each for each in people if each.id in self.watchers and each.id in self.gateways]  # the screens
+        owners += [each for each in ranked if each.id in self.watchers and each.id in self.gateways]  # the screens
+        if not any(each.is_connected and not each.is_guest for each in owners):
+            owners += [each for each in strangers if each.is_connected][:1]
 
         ids = {each.id for each in people}
 
@@ -253,6 +261,7 @@ class RoomState:
             expired=tuple(each for each in self.expired if each in ids),
             claims=tuple(each for each in self.claims if each.guest_id in ids),
             former_phones=tuple(each for each in self.former_phones if each.guest_id in ids),
+            unapproved={key: is_asking for key, is_asking in self.unapproved.items() if key in ids},
         )
 
     def updated(self, player: Player) -> RoomState:
@@ -363,6 +372,11 @@ class RoomState:
         """Return the connected computers that only watch a game with guests. They need no spectator's place."""
         watching = (each for each in self.people if each.is_connected and each.id in self.watchers)
         return [each for each in watching if has_guests(game) and not each.is_guest]
+
+    def waiting_screens(self) -> list[Player]:
+        """Return the connected screens that an owner has yet to approve or decline."""
+        asking = (each for each in self.people if self.unapproved.get(each.id))
+        return [each for each in asking if each.is_connected and each.id in self.watchers]
 
     def free_screens(self, game: Game[Any]) -> int:
         """Return how many more screens the room can hold."""

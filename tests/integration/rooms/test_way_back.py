@@ -523,6 +523,9 @@ async def test_a_screen_cannot_kick_the_creator_of_a_listed_room(wifi, is_listed
     ada, ben = await wifi.party.lobby(WithPhones, TWO, listed=is_listed)
     await ada.room.start()
     screen = await wifi.party.open(WithPhones, "TV", ada.room.code, plays=False)
+    if is_listed:
+        await ada.until(lambda room: room.seat_requests)
+        await ada.room.approve(ada.room.seat_requests[0])
     await screen.until(lambda room: room.is_owner)
     await screen.room.kick("Ben")
     await trio.sleep(3)
@@ -541,6 +544,9 @@ async def test_the_creator_is_protected_in_a_room_from_an_older_library(wifi, mo
     ada = await wifi.party.open(WithPhones, "Ada", listed=True, plays=False)
     for name, plays in (("TV", False), ("Eve", True)):
         stranger = await wifi.party.open(WithPhones, name, ada.room.code, plays=plays)
+        if not plays:
+            await ada.until(lambda room: room.seat_requests)
+            await ada.room.approve(ada.room.seat_requests[0])
         await stranger.until(lambda room: room.is_owner)
         with pytest.raises(InvalidMove, match="who created this listed room"):
             await stranger.room.kick("Ada")

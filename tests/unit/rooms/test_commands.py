@@ -20,6 +20,7 @@ EXAMPLES = [
     commands.Watch(False),
     commands.Tick(),
     commands.WatcherTick(),
+    commands.Reclaim(bytes(32)),
     commands.Start(),
     commands.ListRoom(),
     commands.AddBot("Bot"),

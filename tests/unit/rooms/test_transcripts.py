@@ -24,6 +24,12 @@ from tests.tools.room_transcripts.loop_host import LoopHost, encode_for_protocol
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
+@pytest.fixture(autouse=True)
+def _screens_need_no_approval(monkeypatch):
+    """In the releases, every screen in a listed room is an owner."""
+    monkeypatch.setattr(seating, "needs_approval", lambda draft, newcomer: False)
+
+
 def transcripts(protocol, *releases):
     cases = []
     for release in releases:

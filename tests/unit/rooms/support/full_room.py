@@ -23,4 +23,5 @@ def with_later_fields(room):
         input_revision=3,
         server_id=b"server",
         server_failure="It crashed.",
+        unapproved={b"Eve": True},
     )
