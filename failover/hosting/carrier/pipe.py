@@ -37,6 +37,8 @@ class Pipe:
         """Whether the other end has closed the connection."""
         self.has_read_all = False
         self.has_peer_closed_first = False
+        self.on_data: Callable[[], None] = lambda: None
+        """Called for each message from the other end."""
         self._send = send
         self._socket: socket.socket | None = None
         self._reading = trio.CancelScope()
@@ -141,6 +143,7 @@ class Pipe:
         data = bytes(self._parts) + frame.data
         self._parts.clear()
         self._backlog.append(data)
+        self.on_data()
         if self._socket is not None and len(self._backlog) == 1:
             with suppress(OSError):  # `_write_backlog` gets the same error
                 self._write_next(self._socket)  # writing at once saves waking a task

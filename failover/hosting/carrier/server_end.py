@@ -91,6 +91,10 @@ class ServerEnd:
         """The number of accepted connections and of UDP sockets."""
         self.has_had_players = False
         self.on_probe: Callable[[Tunnel], None] = lambda tunnel: None
+        self.on_request: Callable[[], None] = lambda: None
+        """Called for each message from a player."""
+        self.on_reply: Callable[[bytes], None] = lambda data: None
+        """Receives each message from the server."""
         self._is_accepting = True
         self._server_id = server_id
         self._address = address
@@ -173,7 +177,9 @@ class ServerEnd:
     def _on_open(self, tunnel: Tunnel, connection: int) -> None:
         # The client's end can be done with a connection sooner.
         if self._is_accepting and len(tunnel.pipes) < 2 * CONNECTIONS_MAX:
-            self._nursery.start_soon(self._serve_pipe, tunnel, tunnel.add_pipe(connection))
+            pipe = tunnel.add_pipe(connection)
+            pipe.on_data = self._note_request
+            self._nursery.start_soon(self._serve_pipe, tunnel, pipe)
         else:
             tunnel.send(Frame(Kind.RESET, connection))
 
@@ -185,7 +191,7 @@ class ServerEnd:
                         self.refusal_count = 0
                         tunnel.send(Frame(Kind.ACCEPT, pipe.connection))
                         with self._counting():
-                            await pipe.run(pair.tcp)
+                            await pipe.run(pair.tcp, self._note_reply)
                         return
                 if trio.current_time() >= self._retry_until:
                     self.refusal_count += 1
@@ -200,6 +206,7 @@ class ServerEnd:
         flows[number] = flow
         if len(flows) > FLOWS_MAX:
             flows.pop(next(iter(flows))).scope.cancel()
+        self.on_request()
         flow.deliver(data)
 
     async def _serve_flow(self, tunnel: Tunnel, flows: dict[int, _Flow], number: int, flow: _Flow) -> None:
@@ -207,9 +214,20 @@ class ServerEnd:
             try:
                 async with self._ports.reserve(tunnel.peer) as pair:
                     with self._counting():
-                        await flow.run(pair.udp, partial(tunnel.send_datagram, number))
+                        await flow.run(pair.udp, partial(self._send_datagram, tunnel, number))
             except OSError:  # there is no port left, but there may be one for the next datagram
                 flows.pop(number, None)
+
+    def _send_datagram(self, tunnel: Tunnel, number: int, data: bytes) -> None:
+        self.on_reply(data)
+        tunnel.send_datagram(number, data)
+
+    def _note_request(self) -> None:
+        self.on_request()
+
+    def _note_reply(self, data: bytes) -> bool:
+        self.on_reply(data)
+        return True
 
     @contextmanager
     def _counting(self) -> Iterator[None]:

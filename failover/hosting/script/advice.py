@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import logging
+import re
+from collections import deque
 
 from failover.hosting.availability import STEP_S
 from failover.hosting.script.command import Command
@@ -14,6 +16,56 @@ from failover.worlds import NO_WORLD
 
 UNSAVED_S = 8.0
 """An author who tests a migration kills the host after about ten seconds."""
+STALE_S = 20.0
+ACTIVE_SECONDS_MIN = 5
+"""A save is stale if the game has advanced in this many of the last `STALE_S` seconds. Heartbeats are rarer."""
+REPLIES_KEPT = 1_000
+
+_WEBSOCKET_HEARTBEATS = (b"\x89", b"\x8a")
+_HTTP_DATE = re.compile(rb"\r\n[Dd]ate: [^\r]*")
+
+
+class UnsavedPlay:
+    """Notices that a game advances while its saved world stays the same.
+
+    Many clients poll, so their messages alone prove nothing. A server whose game has changed also sends something
+    that it has not sent before.
+    """
+
+    def __init__(self) -> None:
+        self._world: bytes | None = None
+        self._time = 0.0
+        self._saved_at = 0.0
+        self._has_request = False
+        self._replies: dict[int, None] = {}
+        self._active_seconds: deque[int] = deque(maxlen=ACTIVE_SECONDS_MIN)
+
+    def on_request(self) -> None:
+        """Record a player's message."""
+        self._has_request = True
+
+    def on_reply(self, data: bytes) -> None:
+        """Record a message from the server."""
+        key = hash(_HTTP_DATE.sub(b"", data))
+        if key in self._replies or data.startswith(_WEBSOCKET_HEARTBEATS):
+            return
+        self._replies[key] = None
+        if len(self._replies) > REPLIES_KEPT:
+            del self._replies[next(iter(self._replies))]
+        if self._has_request and int(self._time) not in self._active_seconds:
+            self._active_seconds.append(int(self._time))
+        self._has_request = False
+
+    def step(self, world: bytes | None) -> bool:
+        """Advance by one step, and return whether the save is stale."""
+        self._time += STEP_S
+        if world != self._world:
+            self._world = world
+            self._saved_at = self._time
+            self._active_seconds.clear()
+        start = self._time - STALE_S
+        is_active = len(self._active_seconds) == ACTIVE_SECONDS_MIN and self._active_seconds[0] >= int(start)
+        return is_active and self._saved_at <= start
 
 
 class Advice:
@@ -25,6 +77,7 @@ class Advice:
         self._warned: set[str] = set()
         self._failure = ""
         self._unsaved_s = 0.0
+        self._play: tuple[Server, UnsavedPlay] | None = None
 
     def on_failure(self, failure: str, *, is_printed: bool) -> None:
         """Log why a run has failed, unless the previous one failed in the same way."""
@@ -57,9 +110,25 @@ class Advice:
             self._unsaved_s += STEP_S
         if self._unsaved_s >= UNSAVED_S and world == NO_WORLD and not server.has_saved:
             self._warn("unsaved", self._describe_missing_save())
+        if is_tryout() and self._is_save_stale(server, world):
+            self._warn(
+                "unsaved",
+                f"{self._name} has been answering its players for {STALE_S:.0f} seconds since it last saved a "
+                "change, so the next host would go back that far; call host.save(world) after each change",
+            )
         path = self._command.path
         if is_tryout() and path and self._command.read_stamps().get(path) != server.process.stamps.get(path):
             self._warn("edit", f"{self._name} has changed, but the game runs the old one; press e to restart")
+
+    def _is_save_stale(self, server: Server, world: bytes | None) -> bool:
+        if server.end is None or world == NO_WORLD or server.ending:
+            return False
+        if self._play is None or self._play[0] is not server:
+            self._play = server, UnsavedPlay()
+        _, play = self._play
+        server.end.on_request = play.on_request
+        server.end.on_reply = play.on_reply
+        return play.step(world)
 
     def _describe_missing_save(self) -> str:
         problem = (
