@@ -323,7 +323,7 @@ class Party:
     def _forget(self, run: Run) -> None:
         self._print_output(run, is_complete=True)
         del self._running[run.player.name]
-        run.player.mark(expected=False, capacity=False, minimum=False, seats=False)
+        run.player.mark(expected=False, capacity=False, minimum=False, seats=False, constants=False)
         run.player.mark(entering=False, host=False, safe=False, figures=False, loop=False)
         assert run.process.stdin is not None
         run.writer.submit(run.process.stdin.close)

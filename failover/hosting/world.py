@@ -17,7 +17,7 @@ from failover import UsageError, WrongVersion
 from failover.hosting.save_queue import SaveQueue, refused_save
 from failover.logs import player_logger
 from failover.rooms import Reply, is_tryout
-from failover.rooms.own_server import world_model
+from failover.rooms.own_server import compare_constants, world_model
 from failover.worlds import (
     LiveWorld,
     OnDrop,
@@ -62,7 +62,9 @@ class Keeper:
         self.codec = new_codec(world_model(caller, state_types, version))
         self.lock = threading.RLock()
         """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
-        self._live = LiveWorld(self.codec, new_observer(self.codec, samples=is_tryout()))
+        observer = new_observer(self.codec, samples=is_tryout())
+        compare_constants(observer)
+        self._live = LiveWorld(self.codec, observer)
         self._caller = caller
         self._is_script = caller == "attach"
         self._version = version

@@ -36,6 +36,7 @@ from failover.rooms.rules.model import TYPE_CODECS
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
+from failover.rooms.tryout import compare_constants
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
 from failover.worlds import Model, OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
 from failover.worlds.declarations import RoomClock
@@ -47,6 +48,7 @@ __all__ = [
     "ServerLink",
     "Status",
     "WorldLog",
+    "compare_constants",
     "game_class",
     "open_async",
     "open_in_thread",

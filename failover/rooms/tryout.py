@@ -12,6 +12,7 @@ saved rooms, and these marker files for each player, which the command deletes w
     Ada.safe        The room would survive a crash.
     Ada.figures     She is hosting a match. The file contains her latest tick rate, state size and traffic.
     Ada.loop        The game runs in real time, so the command shows those figures without being asked.
+    Ada.constants   The file contains a hash of each uppercase global of her rules or her server.
 
 While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
 """
@@ -20,7 +21,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -36,6 +37,7 @@ from failover.rooms.saved import FOLDER_VARIABLE
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.session import Session, open_session
 from failover.util.trio_tools import open_unwrapping_nursery
+from failover.worlds import Observer
 
 VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
@@ -67,6 +69,16 @@ class Tryout:
                 if is_set != self.marker(kind).exists():
                     self.marker(kind).touch() if is_set else self.marker(kind).unlink()
 
+    def publish_hashes(self, hashes: dict[str, str]) -> None:
+        """Write the `constants` marker."""
+        self.marker("constants").write_text(json.dumps(hashes))
+
+    def read_hashes(self) -> Iterator[dict[str, str]]:
+        """Yield the contents of every player's `constants` marker."""
+        for path in self.folder.glob("*.constants"):
+            with suppress(OSError, ValueError):  # the player is writing it, or has exited
+                yield json.loads(path.read_text())
+
     @property
     def has_saved_room(self) -> bool:
         """Whether this player has entered the room, and has not left it."""
@@ -78,6 +90,13 @@ def is_tryout() -> bool:
     return bool(os.environ.get(VARIABLE))
 
 
+def compare_constants(observer: Observer) -> None:
+    """Under `failover try`, let a game's checks report the uppercase globals that differ between the players."""
+    if is_tryout():
+        folder, name, *_ = json.loads(os.environ[VARIABLE])
+        observer.compare_with(Tryout(Path(folder), name))
+
+
 @asynccontextmanager
 async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
     """Open a session in which the command's room and name replace those that the program has asked for."""
@@ -86,6 +105,7 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
     deadline = trio.current_time() + wait_s
     starting = [Tryout(me.folder, each) for each in order]
     game = options.schema.game
+    compare_constants(options.schema.observer)
     me.marker("minimum").write_text(str(game.min_players))
     shares_seats = has_guests(game) and options.plays and game.max_players > 1
     if shares_seats:

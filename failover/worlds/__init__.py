@@ -117,6 +117,7 @@ from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
 from failover.worlds.graph_codec import new_codec
 from failover.worlds.live_world import LiveWorld
 from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.observer import Observer
 from failover.worlds.opaque_codec import NO_WORLD, OpaqueCodec, seal, unseal_untrusted
 from failover.worlds.static.cache import ReaderCaches, StaticCache
 from failover.worlds.working_copy import WorkingCopy, new_working_copy
@@ -129,6 +130,7 @@ __all__ = [
     "VARIABLE_LOCK",
     "LiveWorld",
     "Model",
+    "Observer",
     "OnDrop",
     "OpaqueCodec",
     "ReaderCaches",

@@ -1,7 +1,7 @@
 """The interface that both ways of storing a world share.
 
 A third way needs a subclass, a branch in each of `new_codec` and `new_working_copy`, and bytes that the others
-can recognize; see `is_object_graph`. `LiveWorld` and the checks work only with a `GraphCodec`.
+can recognize; see `is_object_graph`. `LiveWorld` and most checks work only with a `GraphCodec`.
 """
 
 from __future__ import annotations

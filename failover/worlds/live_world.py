@@ -91,7 +91,7 @@ class LiveWorld:
         return written
 
     def _check_loadable(self, written: Written) -> None:
-        forms = {form for each in (written, written.static) if each for form in each.numbering.codes}
+        forms = written.forms
         size = len(written.all_objects)
         if written.is_delicate or size >= self._trial_size or not forms <= self._loadable_forms:
             self._codec.read_trial(written.data, self._trial_cache)

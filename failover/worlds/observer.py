@@ -2,16 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
+from typing import Protocol
 
 from failover.worlds.graph.reader import Loaded
 from failover.worlds.graph.writer import Written
 from failover.worlds.model import World
 
 
+class Peers(Protocol):
+    """The other players. Each has a hash of each of its uppercase globals, by name."""
+
+    def publish_hashes(self, hashes: dict[str, str]) -> None:
+        """Make this player's hashes available."""
+
+    def read_hashes(self) -> Iterable[dict[str, str]]:
+        """Return those of each player who is running."""
+
+
 class Observer:
-    """Watches nothing. A `WorkingCopy` calls the first three methods, and a `LiveWorld` the last two."""
+    """Watches nothing. A `WorkingCopy` reports its calls, and a `LiveWorld` its saves and restores."""
+
+    def compare_with(self, peers: Peers) -> None:
+        """Start comparing this program's uppercase globals with those of the other players."""
 
     def watching_call(self, name: str) -> AbstractContextManager[object]:
         """Surround a call and the encoding of its result. The stored variables are not installed yet."""
@@ -23,6 +37,9 @@ class Observer:
 
     def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
         """Inspect the result of a successful call. `reload` returns the objects that the next host would get."""
+
+    def on_annotated_call(self, data: bytes) -> None:
+        """Likewise, for a game without `state_types`."""
 
     def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
         """Likewise, for a world that the program has changed by itself."""

@@ -50,34 +50,42 @@ def new_working_copy(codec: WorldCodec, observer: Observer) -> WorkingCopy:
     if isinstance(codec, GraphCodec):
         return _GraphCopy(codec, observer)
     assert isinstance(codec, AnnotatedCodec)
-    return _AnnotatedCopy(codec)
+    return _AnnotatedCopy(codec, observer)
 
 
 class _AnnotatedCopy:
     """Gives each call new objects, so there is never anything to undo."""
 
-    def __init__(self, codec: AnnotatedCodec) -> None:
+    def __init__(self, codec: AnnotatedCodec, observer: Observer) -> None:
         self._codec = codec
+        self._observer = observer
         self._spare: tuple[SavedWorld, World] | None = None
 
     def create(self, setup: Callable[[], object]) -> bytes:
-        state = setup()
+        with self._observer.watching_call("setup"), self._observer.watching_rules():
+            state = setup()
         model = self._codec.model
         if model.annotation is Any and dataclasses.is_dataclass(state):
             kind = type(state).__name__
             raise UsageError(
                 f"the state is a {kind}, which must be declared: write `class {model.name}(Game[{kind}])`"
             )
-        return self._codec.capture(World(state))
+        return self._capture(World(state))
 
     def edit[T](self, saved: SavedWorld, change: Callable[[Any], T], name: str = "") -> tuple[bytes, T]:
         world = self._take(saved)
-        result = change(world.state)
-        return self._codec.capture(world), result
+        with self._observer.watching_call(name), self._observer.watching_rules():
+            result = change(world.state)
+        return self._capture(world), result
 
     def prepare(self, saved: SavedWorld) -> None:
         with suppress(Mismatch):  # the call that needs the state reports this
             self._spare = saved, self._take(saved)
+
+    def _capture(self, world: World) -> bytes:
+        data = self._codec.capture(world)
+        self._observer.on_annotated_call(data)
+        return data
 
     def _take(self, saved: SavedWorld) -> World:
         spare, self._spare = self._spare, None

@@ -35,6 +35,9 @@ from tests.support.paths import ROOT
 from tests.support.tiers import long, seeds_until
 from tests.unit.rooms.support.games import Diary
 
+# `Chaos` stores the system's time on purpose.
+pytestmark = pytest.mark.filterwarnings(r"ignore:tests\.simulation\.test_rooms calls time")
+
 EXAMPLES = ROOT / "docs" / "examples"
 
 

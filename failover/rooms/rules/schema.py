@@ -206,8 +206,12 @@ class Schema:
 
     @functools.cached_property
     def strict(self) -> Schema:
-        """The schema for tests, which checks more if the game has `state_types`."""
-        return self if self.codec.model.entries is None else Schema(type(self.game), is_strict=True)
+        """The schema for tests, which checks every call."""
+        if self.codec.model.entries is not None:
+            return Schema(type(self.game), is_strict=True)
+        schema = copy.copy(self)
+        schema.observer = new_observer(self.codec, is_test=True)
+        return schema
 
     def with_sampled_checks(self) -> Schema:
         """Return a copy for one room under `failover try`, which warns of the mistakes that a test would find."""

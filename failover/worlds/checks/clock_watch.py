@@ -13,8 +13,6 @@ from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import with_submodules
 from failover.worlds.checks.game_code import Code
 from failover.worlds.environment.clocks import UNPATCHED_ADVICE, is_room_moment
-from failover.worlds.format import values_in_untrusted
-from failover.worlds.graph.writer import Written
 from failover.worlds.notices import Notices
 
 _CLOCKS = {
@@ -42,7 +40,8 @@ _MISUSES = {
 class ClockWatch:
     """Warns if a call reads a clock, and leaves a similar value in the state. Timing a search is thus allowed."""
 
-    def __init__(self, catalog: Catalog, notices: Notices, *, is_live: bool) -> None:
+    def __init__(self, catalog: Catalog, notices: Notices, *, is_live: bool, is_annotated: bool) -> None:
+        self._is_annotated = is_annotated
         self._catalog = catalog
         self._notices = notices
         self._is_live = is_live
@@ -77,12 +76,12 @@ class ClockWatch:
             for code in all_code:
                 self._assume_reads(code, _CALENDAR_CLOCKS)
 
-    def check(self, written: Written) -> None:
-        """Inspect the state that the latest call has left."""
+    def check(self, list_values: Callable[[], list[Any]]) -> None:
+        """Inspect the state that the latest call has left, given a function that returns all values in it."""
         for name, method in self._misuses:
             self._notices.warn(f"{name} calls {method}(), {_MISUSES[method]}")
         for (name, function), clock in self._reads.items():
-            if _holds_reading(written, clock):
+            if _holds_reading(list_values(), clock):
                 self._notices.warn(
                     f"{name} calls {function}() and seems to store the result, but that clock differs on the "
                     f"next host, and keeps running during a pause; {self._remedy(name)}"
@@ -108,6 +107,8 @@ class ClockWatch:
                 self._misuses.add((module, "timestamp"))
 
     def _remedy(self, name: str) -> str:
+        if self._is_annotated:
+            return "if the rules depend on it, use ctx.time"
         if name in self._clocked:
             return UNPATCHED_ADVICE
         package = sys.modules.get(name.partition(".")[0])
@@ -129,15 +130,15 @@ def _is_clock(function: Any) -> bool:
     return function.__name__ in _DATETIME_CLOCKS and function.__self__ is datetime.datetime
 
 
-def _holds_reading(written: Written, clock: Callable[[], Any]) -> bool:
+def _holds_reading(values: list[Any], clock: Callable[[], Any]) -> bool:
     if clock.__name__ in _DATETIME_CLOCKS:
-        moments = [each for each in written.all_objects.values() if type(each) is datetime.datetime]
+        moments = [each for each in values if type(each) is datetime.datetime]
         if not all(map(is_room_moment, moments)):
             return True
         now = clock().timestamp()
     else:
         now = clock() / _CLOCKS[clock.__name__]
-    numbers = [each for each in values_in_untrusted(written.data) if type(each) in (int, float)]
+    numbers = [each for each in values if type(each) in (int, float)]
     if now > 1e9:  # a date is recognizable in any unit, and from far away
         return any(_has_near(numbers, now * unit, 86_400 * unit) for unit in (1, 1e3, 1e9))
     unit = _CLOCKS[clock.__name__]

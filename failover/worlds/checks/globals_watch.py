@@ -1,14 +1,15 @@
 """Notices when the rules change a global variable or a class attribute, which the next host lacks.
 
-In a test, a change is an error if it is near the start of a variable of a listed module or class. Any other
-change is a warning, because failover 0.4.0 accepted it.
+In a test, a change to the game's data in a listed module or class is an error: the author has declared that to be
+the model, and can exempt a cache with `transient`. Any other change is a warning, because it may be a library's
+bookkeeping, a test's own record, or a cache in a game that has no `state_types` in which to declare it.
 """
 
 from __future__ import annotations
 
 import enum
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -17,8 +18,8 @@ from failover import UsageError
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.modules import GameModules
-from failover.worlds.catalog.namespaces import label_of, namespaces_in, watched_variables
-from failover.worlds.catalog.snapshots import START_VALUES, Snapshot
+from failover.worlds.catalog.namespaces import all_variables, label_of, namespaces_in, watched_variables
+from failover.worlds.catalog.snapshots import START_VALUES, Snapshot, is_unknown_container
 from failover.worlds.checks.game_code import Code
 from failover.worlds.checks.skipped import is_random_source
 from failover.worlds.format import ATOMS
@@ -32,7 +33,7 @@ _TEST_EDITS_MAX = 20
 class _Variable:
     whole: Snapshot
     start: Snapshot | None
-    """None if a change is never an error."""
+    """For a storable variable of a listed module or class, its first values, without any unlisted object."""
     edits: int = 0
 
 
@@ -66,6 +67,8 @@ class _Namespace:
         self._variables: dict[str, _Variable] = {}
         self._mutable: list[Snapshot] = []
         self.ignored: set[str] = set()
+        self.opaque: list[str] = []
+        """The variables that hold a container whose contents cannot be compared."""
 
     def update(self, *, reports: bool) -> list[Change]:
         """Take in the current contents. With `reports`, return what has changed since the last update."""
@@ -88,6 +91,13 @@ class _Namespace:
         # Only now, because another thread can make the loop fail, and the rest would then count as new.
         self._bindings = bindings
         self._variables = current
+        self.opaque = [
+            name
+            for name, value in all_variables(self._catalog, self._namespace).items()
+            if name not in current
+            and name not in self.ignored
+            and is_unknown_container(self._catalog, type(value))
+        ]
         self._mutable = [each.whole for each in self._variables.values() if each.whole.can_change]
         return changes
 
@@ -112,7 +122,8 @@ class _Namespace:
 class GlobalsWatch:
     """Compares the variables of a game's modules, and of the libraries that they import, with earlier copies."""
 
-    def __init__(self, catalog: Catalog, notices: Notices, values_max: int) -> None:
+    def __init__(self, catalog: Catalog, notices: Notices, values_max: int, *, is_annotated: bool) -> None:
+        self._is_annotated = is_annotated
         self._values_max = values_max
         self._catalog = catalog
         self._notices = notices
@@ -144,7 +155,21 @@ class GlobalsWatch:
     def changes(self) -> list[Change]:
         """Return the changes since the last call of this method or of `refresh`."""
         changes = [change for each in self._namespaces.values() for change in each.update(reports=True)]
-        return [each for each in changes if each.is_error or self._is_state(each)]
+        changes = [each for each in changes if each.is_error or self._is_state(each)]
+        return [each._replace(is_error=each.is_error or self._is_model_data(each)) for each in changes]
+
+    def opaque_problems(self, functions: Iterable[Code], skipped: Container[object]) -> list[str]:
+        """Return a warning for each container that these functions use, and in which a change would go unseen."""
+        problems = []
+        for namespace, watched in self._namespaces.items():
+            if not watched.opaque or namespace in skipped or self._is_library(namespace):
+                continue
+            for name in watched.opaque:
+                if any(code.mentions(namespace, name) for code in functions):
+                    watched.ignored.add(name)
+                    problems.append(self._explain_opaque(namespace, name))
+            watched.opaque = [name for name in watched.opaque if name not in watched.ignored]
+        return problems
 
     def ignore(self, change: Change) -> None:
         """Stop watching a variable."""
@@ -154,7 +179,12 @@ class GlobalsWatch:
         """Return the message for a change, with the entry to add."""
         suggest = Suggester(self._catalog.home)
         owner = suggest.namespace(change.namespace).text
-        if self._is_in_library(change):
+        if self._is_annotated:
+            return (
+                f"{label_of(change.namespace, change.name)} has changed, but is not part of the state, so the "
+                "next host would not have it; keep it in the state, or if it is only a cache, use functools.cache"
+            )
+        if self._is_library(change.namespace):
             entry = suggest.stored(change.namespace)
             return (
                 f"{owner} keeps objects of the game in its own variables, which are not part of the state, so the "
@@ -177,6 +207,17 @@ class GlobalsWatch:
             f'transient({owner}, "{change.name}"){entry.imports_note()}'
         )
 
+    def _explain_opaque(self, namespace: Any, name: str) -> str:
+        problem = (
+            f"{label_of(namespace, name)} is a {type(vars(namespace).get(name)).__name__}, which cannot be stored "
+            "or inspected, so the next host would lack any change to it; if the rules change it, keep its "
+            "contents in the state"
+        )
+        if self._is_annotated:
+            return problem
+        entry = Suggester(self._catalog.home).transient_variable(namespace, name)
+        return f"{problem}, or else add {entry.text} to state_types{entry.imports_note()}"
+
     def _add_new_modules(self) -> None:
         if len(sys.modules) == self._module_count:
             return
@@ -189,8 +230,16 @@ class GlobalsWatch:
             if namespace not in self._namespaces and is_relevant:
                 self._namespaces[namespace] = _Namespace(self._catalog, namespace, limit)
 
-    def _is_in_library(self, change: Change) -> bool:
-        namespace = change.namespace
+    def _is_model_data(self, change: Change) -> bool:
+        """Return whether a variable is in a listed module or class, and holds no other library's objects."""
+        catalog = self._catalog
+        kinds = {part.kind for part in change.contents.parts}
+        return change.namespace in catalog.namespaces and all(
+            kind.cls in catalog.kinds or kind.codec_name == "view" or kind.cls.__module__ in self._modules.own
+            for kind in kinds
+        )
+
+    def _is_library(self, namespace: Any) -> bool:
         name = namespace.__module__ if isinstance(namespace, type) else namespace.__name__
         return name in self._modules.libraries
 
@@ -198,6 +247,6 @@ class GlobalsWatch:
         """Return False for a source of random numbers, and for a library's caches and statistics."""
         if is_random_source(type(change.contents.root)):
             return False
-        if self._is_in_library(change):
+        if self._is_library(change.namespace):
             return any(each.kind.cls.__module__ in self._modules.own for each in change.contents.parts)
         return True

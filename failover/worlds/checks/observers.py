@@ -4,27 +4,33 @@ from __future__ import annotations
 
 import time
 import traceback
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
 from failover.logs import player_logger
+from failover.worlds.annotated.conversion import decode_untrusted, thaw
 from failover.worlds.annotated.shapes import Mismatch
+from failover.worlds.annotated_codec import AnnotatedCodec
 from failover.worlds.catalog.namespaces import namespaces_in, variables
 from failover.worlds.checks.audit import Audit
 from failover.worlds.checks.clock_watch import ClockWatch
+from failover.worlds.checks.differences import Differences, Global
 from failover.worlds.checks.game_code import Code, Profiler, code_in, with_callees
 from failover.worlds.checks.globals_watch import Change, GlobalsWatch
-from failover.worlds.checks.shared_memory import warn_of_shared_memory
+from failover.worlds.checks.pickling import PicklingWatch
+from failover.worlds.checks.shared_memory import SharedArrays, warn_of_shared_attributes
 from failover.worlds.checks.skipped import IsSaved, SkippedVariables, holds_connections
 from failover.worlds.codec import WorldCodec
 from failover.worlds.environment.variable_lock import VARIABLE_LOCK
+from failover.worlds.format import values_in_untrusted
 from failover.worlds.graph.reader import Loaded
 from failover.worlds.graph.writer import Written
 from failover.worlds.graph_codec import GraphCodec
 from failover.worlds.model import World
-from failover.worlds.observer import Observer
+from failover.worlds.observer import Observer, Peers
 from failover.worlds.static.writer import StaticSection
 
 log = player_logger()
@@ -39,12 +45,17 @@ TEST_EVENTS_MAX = 2_000_000
 """Limits on profiling, for each sample and for all tests of a game."""
 
 
-def new_observer(codec: WorldCodec, *, samples: bool = False) -> Observer:
-    """Return the checks for a codec. Create them before the game's code runs. Without `state_types`, none apply.
+def new_observer(codec: WorldCodec, *, samples: bool = False, is_test: bool = False) -> Observer:
+    """Return the checks for a codec. Create them before the game's code runs.
 
     Args:
         samples: Whether the author is trying the game out, and can spare some time for the slow checks.
+        is_test: Whether a test runs a game without `state_types`. Any other codec was created for that purpose.
     """
+    if isinstance(codec, AnnotatedCodec) and (samples or is_test):
+        # The checks find the game's modules through a catalog, so they get a codec that lists nothing.
+        empty = GraphCodec(replace(codec.model, entries=(), annotation=Any), is_test=is_test)
+        return StrictChecks(empty, is_annotated=True) if is_test else SampledChecks(empty, is_annotated=True)
     if not isinstance(codec, GraphCodec):
         return Observer()
     if codec.is_test:
@@ -55,10 +66,11 @@ def new_observer(codec: WorldCodec, *, samples: bool = False) -> Observer:
 
 
 class BasicChecks(Observer):
-    """Watches what `stored(module)` skips. Rooms in several threads share it; a race only repeats some work."""
+    """The cheap checks. Rooms in several threads share them; a race only repeats or delays some work."""
 
     def __init__(self, codec: GraphCodec) -> None:
         self._codec = codec
+        self._watches = (PicklingWatch(codec.catalog), SharedArrays(codec.catalog))
         self._skipped: dict[object, SkippedVariables] = {}
         for entry in codec.catalog.stored:
             if not entry.names:
@@ -69,14 +81,17 @@ class BasicChecks(Observer):
 
     def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
         """A room gives the state its own copies, so no global is saved by way of the state."""
-        self._check_skipped(lambda name, value: False)
+        self._check(written, lambda name, value: False)
 
     def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
         """A server may save a global by itself."""
-        self._check_skipped(partial(self._is_saved, world, written))
+        self._check(written, partial(self._is_saved, world, written))
 
-    def _check_skipped(self, is_saved: IsSaved) -> None:
+    def _check(self, written: Written, is_saved: IsSaved) -> None:
         problems: list[str] = []
+        for watch in self._watches:
+            with _ignoring_errors():
+                problems.extend(watch.problems(written))
         for skipped in self._skipped.values():
             with _ignoring_errors():
                 problems.extend(skipped.problems(is_saved))
@@ -101,10 +116,12 @@ class BasicChecks(Observer):
 class _WorldChecks(BasicChecks):
     """The slow checks, which tests and samples share."""
 
-    def __init__(self, codec: GraphCodec, values_max: int) -> None:
+    def __init__(self, codec: GraphCodec, values_max: int, *, is_annotated: bool) -> None:
         super().__init__(codec)
-        self._globals = GlobalsWatch(codec.catalog, codec.notices, values_max)
-        self._clocks = ClockWatch(codec.catalog, codec.notices, is_live=codec.model.is_live)
+        self._globals = GlobalsWatch(codec.catalog, codec.notices, values_max, is_annotated=is_annotated)
+        self._clocks = ClockWatch(
+            codec.catalog, codec.notices, is_live=codec.model.is_live, is_annotated=is_annotated
+        )
         self._audit = Audit(codec.catalog, codec.notices, is_live=codec.model.is_live)
         self._profiler: Profiler | None = None
 
@@ -120,9 +137,13 @@ class _WorldChecks(BasicChecks):
 
     def inspect(self, written: Written, reload: Callable[[], Loaded]) -> None:
         """Inspect an encoded world. Raises Mismatch for one that cannot work in a real room."""
-        self._clocks.check(written)
-        warn_of_shared_memory(self._codec.catalog, written.all_objects, self._codec.notices)
+        self._clocks.check(lambda: [*values_in_untrusted(written.data), *written.all_objects.values()])
+        warn_of_shared_attributes(self._codec.catalog, written.all_objects, self._codec.notices)
         self._audit.check(written, reload)
+
+    def _warn_of_opaque_globals(self, functions: Iterable[Code]) -> None:
+        for problem in self._globals.opaque_problems(functions, self._skipped):
+            self._codec.notices.warn(problem)
 
     def _explain_none(self, error: Exception) -> None:
         """Point to the transient attributes that the failed function uses."""
@@ -140,13 +161,21 @@ class _WorldChecks(BasicChecks):
 class StrictChecks(_WorldChecks):
     """Checks every call. A test has one thread, so whatever changes during a call was changed by the rules."""
 
-    def __init__(self, codec: GraphCodec) -> None:
-        super().__init__(codec, TEST_VALUES_MAX)
+    def __init__(self, codec: GraphCodec, *, is_annotated: bool = False) -> None:
+        super().__init__(codec, TEST_VALUES_MAX, is_annotated=is_annotated)
         self._profiler = Profiler(TEST_EVENTS_MAX, self._clocks.on_native_call)
 
-    def watching_call(self, name: str) -> AbstractContextManager[object]:
+    @contextmanager
+    def watching_call(self, name: str) -> Iterator[None]:
         """Fail a call that changes a listed module or class."""
-        return self._globals.watching()
+        with self._globals.watching():
+            yield
+        assert self._profiler is not None
+        self._warn_of_opaque_globals(self._profiler.code.values())
+
+    def on_annotated_call(self, data: bytes) -> None:
+        """Check the clocks."""
+        self._clocks.check(partial(_plain_values, data))
 
     def on_call(self, written: Written, reload: Callable[[], Loaded]) -> None:
         """Run the remaining checks."""
@@ -162,8 +191,14 @@ class SampledChecks(_WorldChecks):
     compares the globals with those of the previous one, so it also finds the changes that were made in between.
     """
 
-    def __init__(self, codec: GraphCodec, clock: Callable[[], float] = time.perf_counter) -> None:
-        super().__init__(codec, SAMPLE_VALUES_MAX)
+    def __init__(
+        self, codec: GraphCodec, clock: Callable[[], float] = time.perf_counter, *, is_annotated: bool = False
+    ) -> None:
+        super().__init__(codec, SAMPLE_VALUES_MAX, is_annotated=is_annotated)
+        self._is_annotated = is_annotated
+        self._differences: Differences | None = None
+        self._later_rules: dict[int, Code] = {}
+        """Like `_rules`, without `setup`, which may well copy a random table into the state."""
         self._clock = clock
         self._due_at: dict[str, float] = {}
         self._sample: tuple[str, float] | None = None
@@ -176,6 +211,12 @@ class SampledChecks(_WorldChecks):
         """The changes that none of those explains. Most come from drawing code."""
         self._has_baseline = False
         self._refresh_globals()  # the first copy is the slowest, so make it before the game runs
+
+    def compare_with(self, peers: Peers) -> None:
+        """See `Differences`."""
+        with _ignoring_errors(), VARIABLE_LOCK.held():
+            codec = self._codec
+            self._differences = Differences(codec.catalog, codec.variables, peers, codec.model.name)
 
     @contextmanager
     def watching_call(self, name: str) -> Iterator[None]:
@@ -190,6 +231,10 @@ class SampledChecks(_WorldChecks):
             yield
             with _ignoring_errors():
                 self._blame_rules(profiler.code)
+                self._warn_of_opaque_globals(self._rules.values())
+                if name != "setup" and not profiler.code.keys() <= self._later_rules.keys():
+                    self._later_rules |= with_callees(profiler.code)
+                self._report_differences(self._is_used_by_rules)
         finally:
             self._profiler = None
             self._schedule_sample()
@@ -198,7 +243,12 @@ class SampledChecks(_WorldChecks):
         """Run the remaining checks on a sampled call."""
         super().on_call(written, reload)
         if self._sample is not None:
-            self._finish_sample(written, reload)
+            self._finish_sample(partial(self.inspect, written, reload))
+
+    def on_annotated_call(self, data: bytes) -> None:
+        """Check the clocks on a sampled call."""
+        if self._sample is not None:
+            self._finish_sample(partial(self._clocks.check, partial(_plain_values, data)))
 
     def on_save(self, world: World, written: Written, reload: Callable[[], Loaded]) -> None:
         """Report the globals that have changed, if they belong to the server, or if its code mentions them."""
@@ -212,7 +262,9 @@ class SampledChecks(_WorldChecks):
             for change in self._take_changes():
                 if self._is_lost_by_server(world, written, change):
                     self._report(change)
-        self._finish_sample(written, reload)
+            self._warn_of_opaque_globals(self._rules.values())
+            self._report_differences(partial(self._is_used_by_server, world, written))
+        self._finish_sample(partial(self.inspect, written, reload))
 
     def on_restore(self) -> None:
         """Forget the changes that were made while this program was only a client."""
@@ -225,10 +277,10 @@ class SampledChecks(_WorldChecks):
         self._sample = (name, now) if is_due else None
         return is_due
 
-    def _finish_sample(self, written: Written, reload: Callable[[], Loaded]) -> None:
+    def _finish_sample(self, inspect: Callable[[], None]) -> None:
         with _ignoring_errors():
             try:
-                self.inspect(written, reload)
+                inspect()
             except Mismatch as error:
                 self._codec.notices.warn(str(error))
         self._schedule_sample()
@@ -269,6 +321,26 @@ class SampledChecks(_WorldChecks):
     def _report(self, change: Change) -> None:
         self._codec.notices.warn(self._globals.explain(change))
 
+    def _report_differences(self, is_used: Callable[[Global], bool]) -> None:
+        if self._differences is None:
+            return
+        for found in filter(is_used, self._differences.find()):
+            self._differences.forget(found)
+            self._codec.notices.warn(found.explain(self._codec.catalog.home, is_annotated=self._is_annotated))
+
+    def _is_used_by_rules(self, found: Global) -> bool:
+        """A constant stays outside the state even if `setup` puts it there."""
+        is_constant = id(found.value) in self._codec.catalog.constants
+        rules = self._rules if is_constant else self._later_rules
+        return any(code.mentions(found.namespace, found.name) for code in rules.values())
+
+    def _is_used_by_server(self, world: World, written: Written, found: Global) -> bool:
+        if self._is_saved(world, written, found.name, found.value):
+            return False
+        if self._codec.model.name == "attach":  # a script's process runs nothing but the server
+            return True
+        return any(code.mentions(found.namespace, found.name) for code in self._rules.values())
+
     def _find_server_code(self, written: Written) -> None:
         """A module is part of the server if it is listed, or if the world holds one of its globals."""
         catalog = self._codec.catalog
@@ -291,6 +363,17 @@ class SampledChecks(_WorldChecks):
         if any(part.value is world.state for part in change.contents.parts) or holds_connections(change.contents):
             return False  # the server itself, or its clients
         return change.namespace in self._server or change.is_used_by(self._rules.values())
+
+
+def _plain_values(data: bytes) -> list[Any]:
+    """Return all values in an annotated state."""
+    values = [thaw(decode_untrusted(data))]
+    for value in values:
+        if isinstance(value, dict):
+            values += value.items()
+        elif isinstance(value, list | tuple | set):
+            values += value
+    return values
 
 
 @contextmanager

@@ -41,6 +41,11 @@ class Written(NamedTuple):
         """The objects of the sections that were encoded."""
         return self.objects if self.static is None else self.static.objects | self.objects
 
+    @property
+    def forms(self) -> set[bytes]:
+        """The encoded `FormName`s of those objects."""
+        return {form for each in (self, self.static) if each for form in each.numbering.codes}
+
 
 def write(
     catalog: Catalog,

@@ -144,6 +144,94 @@ def test_a_counter_that_the_next_host_would_lack_is_named(start, kind):
     game.expect(re.escape('add stored(Bullet, "count") to state_types'))
 
 
+RANDOM_MAP = """
+import random, sys
+from failover.hosting import share_hosting
+from failover.rooms import Game, create_room, tick
+
+SIZE = 8
+MAP = [random.random() for _ in range(SIZE)]
+NAME = sys.argv[2]
+
+class Walk(Game[list[float]]):
+    id = "org.example.walk"
+
+    def setup(self, ctx):
+        return []
+
+    @tick(20)
+    def update(self, path, ctx, dt):
+        path[:] = [MAP[SIZE - 1]]
+
+if "room" in sys.argv:
+    with create_room(Walk, name=NAME) as room:
+        room.ready()
+        sys.stdin.read()
+else:
+    with share_hosting(Walk.id, server="server.py") as hosting:
+        while True:
+            hosting.poll(1)
+"""
+RANDOM_MAP_SERVER = """
+import random, socket, time
+from failover.hosting import attach
+
+SIZE = 8
+NAME = "server"
+MAP = [random.random() for _ in range(SIZE)]
+
+host = attach()
+host.load()
+listener = socket.create_server(host.address)
+while True:
+    host.save([MAP[SIZE - 1], time.monotonic() // 1])
+    time.sleep(0.05)
+"""
+
+
+@pytest.mark.parametrize("kind", ["room", "script"])
+def test_an_uppercase_global_that_differs_between_the_players_is_named(start, tmp_path, kind):
+    (tmp_path / "server.py").write_text(RANDOM_MAP_SERVER, encoding="utf-8")
+    game = start(RANDOM_MAP, "--players=2", "game.py", kind, "NAME")
+    game.expect("MAP differs between the players")
+    assert re.findall(r"(\w+) differs", game.output) == ["MAP"]
+
+
+RARE_SAVES = """
+import socket, threading, time
+from failover.hosting import attach
+
+host = attach()
+host.save(host.load() or {"gold": 0})
+
+def serve(connection):
+    for gold, _ in enumerate(connection.makefile()):
+        connection.sendall(b"%d\\n" % gold)
+
+listener = socket.create_server(host.address)
+while True:
+    threading.Thread(target=serve, args=listener.accept()[:1]).start()
+"""
+DIGGER = """
+import socket
+from failover.hosting import share_hosting
+from failover.hosting.script import advice
+
+advice.STALE_S, advice.ACTIVE_SECONDS_MIN = 4, 2
+with share_hosting("org.example.dig", server="server.py") as hosting:
+    with socket.create_connection(hosting.address) as connection:
+        while True:
+            connection.sendall(b"dig\\n")
+            connection.recv(100)
+            hosting.poll(0.1)
+"""
+
+
+def test_a_script_that_plays_on_after_its_last_save_is_named(start, tmp_path):
+    (tmp_path / "server.py").write_text(RARE_SAVES, encoding="utf-8")
+    start(DIGGER, "--players=1", "game.py").expect("server.py has been answering its players for 4 seconds")
+
+
 def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp_path, rooms_folder, observer):
     game = start(GAME, "game.py", "NAME", "--players", "NAMES")
     game.expect(

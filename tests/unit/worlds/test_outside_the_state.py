@@ -94,7 +94,6 @@ def test_harmless_code_raises_no_alarm(model, code, recwarn):
         ("store.parts[len(store.parts)] = Item()", "len(store.parts)"),
         ("store.Manager.made += 1", "store.Manager.made"),
         ("library.entities.append(Item())", "len(library.entities)"),
-        ("tiles[-1].price += 1", "tiles[-1].price"),
     ],
 )
 def test_a_change_outside_the_state_warns_once_with_an_entry_that_stores_it(model, change, value):
@@ -104,10 +103,18 @@ def test_a_change_outside_the_state_warns_once_with_an_entry_that_stores_it(mode
     assert (room.state.found, eval(value, vars(model))) == (4, 2)
 
 
-def test_a_global_whose_class_is_not_listed_is_watched(model):
-    with pytest.warns(match=r"model\.manager has changed"):
-        play(model, "manager.turn += 1")
-    play(model, "manager.turn += 1", entries=[transient(model, "manager")])
+@pytest.mark.parametrize(("name", "change"), [("manager", "manager.turn += 1"), ("tiles", "tiles[-1].price += 1")])
+def test_any_change_to_the_games_data_in_a_listed_module_is_an_error(model, name, change):
+    with pytest.raises(UsageError, match=rf"model\.{name} has changed"):
+        play(model, change)
+    play(model, change, entries=[transient(model, name)])
+
+
+def test_a_change_inside_a_librarys_object_only_warns(model):
+    exec("class Cache: hits = 0", vars(model.library))
+    model.paths = model.library.Cache()
+    with pytest.warns(match=r"model\.paths has changed"):
+        play(model, "paths.hits += 1")
 
 
 def test_a_module_that_only_a_function_imports_is_watched(model, monkeypatch):
