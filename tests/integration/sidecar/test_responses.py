@@ -14,6 +14,7 @@ from failover.sidecar import state_streamer
 from failover.sidecar.calls import calls_of
 from failover.sidecar.connections import TcpConnection
 from failover.sidecar.game import NONCE_SIZE, Game
+from failover.sidecar.machine import SidecarMachine
 from failover.sidecar.messages import Messages
 from failover.sidecar.sidecar import Sidecar, SidecarOptions
 from tests.integration.sidecar.support.sidecar_client import GameClient, sidecars
@@ -194,7 +195,7 @@ async def test_calls_are_answered_when_the_member_is_superseded_and_reopened(wor
     nursery.start_soon(sidecar._listener.serve, its)
     nursery.start_soon(game.listen)
     await game.ask("hello", token="0123456789abcdef")
-    other = await world.open(ticket=(await game.ask("invite"))["value"])
+    other = await world.open(ticket=(await game.ask("invite"))["value"], machine=SidecarMachine())
     await until(lambda: voters(other) == 2)
     epoch = await epoch_of(game)
     world.air.cut.add(other.address)

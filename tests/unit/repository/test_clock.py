@@ -29,6 +29,7 @@ OUTSIDE = {
     "cli/witness.py",
     "worlds/environment/clocks.py",  # recognizes the readings that a model has stored
     "rooms/saved.py",
+    "ui/start_model.py",  # shows the year of a saved game that is not from this one
     "node/runtime/surroundings.py",
 }
 """The files that may read the wall clock: for ticket expiry dates, file ages and the timestamps of log lines."""
