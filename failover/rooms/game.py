@@ -402,10 +402,10 @@ class Game[State]:
     """The base class for a game's rules. Subclass `Game[YourState]`, and define `id`, `setup` and the moves.
 
     The state is a dataclass, a dict or a list. It can contain dataclasses, named tuples, typed dicts, enums,
-    flags, lists, tuples, sets, dicts, `collections.Counter`, `defaultdict`, `deque`, str, bytes, int, float, bool,
-    None and unions of these. It is checked against its annotations after every change. Each field is stored
-    separately, so an object that is in two fields becomes two objects, and causes a warning. To keep other
-    classes, subclasses and shared objects, set `state_types`.
+    flags, lists, tuples, sets, dicts, `collections.Counter`, `defaultdict`, `deque`, `frozendict`, sentinels, str,
+    bytes, int, float, bool, None and unions of these. It is checked against its annotations after every change.
+    Each field is stored separately, so an object that is in two fields becomes two objects, and causes a warning.
+    To keep other classes, subclasses and shared objects, set `state_types`.
 
     Only the host runs `setup`, moves, ticks, timers and the `on_...` hooks, and the other computers receive the
     changes. These methods can therefore use any Python, including `random` and `time`. If the host fails before a

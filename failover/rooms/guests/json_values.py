@@ -15,6 +15,7 @@ from contextlib import suppress
 from typing import Any
 
 from failover.rooms.game import Player
+from failover.worlds.annotated.recent_types import SENTINEL
 from failover.worlds.annotated.shapes import ANY, Mismatch, Shape, check_depth, hashed, wrong
 
 TYPE_KEY = "_type"
@@ -32,6 +33,8 @@ def to_json(value: Any, depth: int = 0) -> Any:
     """Return a value as JSON data. Raises Mismatch for a type that a room cannot store."""
     if isinstance(value, enum.Enum):
         return "|".join(str(each.name) for each in value) if isinstance(value, enum.Flag) else value.name
+    if isinstance(value, SENTINEL):
+        return value.__name__
     if value is None or isinstance(value, str | bool):
         return value
     if isinstance(value, int):

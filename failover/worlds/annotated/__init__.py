@@ -2,6 +2,7 @@
 
 Nothing here knows about rooms, players or the network. `Converter` is the entry point.
 
+    recent_types.py    the built-in types that are new in Python 3.15
     shapes.py          parses type annotations
     layouts.py         describes a type by names alone
     labels.py          labels saved data with its layouts

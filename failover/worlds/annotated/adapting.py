@@ -15,6 +15,7 @@ from typing import Any
 
 from failover.worlds.annotated.labels import Saved, has_saved_index, is_saved_union, unlabeled
 from failover.worlds.annotated.layouts import Layout, layout_of
+from failover.worlds.annotated.recent_types import DICTS
 from failover.worlds.annotated.shapes import ATOMS, Ambiguous, Mismatch, Shape, check_depth, hashed, wrong
 
 TypeCodec = Callable[[Shape], Callable[[Any, int], Any]]
@@ -133,7 +134,7 @@ class Adapter:
         return shape.cls(**values)
 
     def _dict(self, shape: Shape, data: Any, path: str, depth: int) -> Any:
-        if not isinstance(data, dict):
+        if not isinstance(data, DICTS):
             raise wrong("a dict", data)
         keys = self._attempt(is_key=True)
         try:

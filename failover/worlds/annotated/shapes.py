@@ -283,9 +283,8 @@ def type_hints(annotated: Any, *, include_extras: bool = False) -> dict[str, Any
     try:
         return typing.get_type_hints(annotated, include_extras=include_extras)
     except NameError as error:
-        raise UsageError(
-            f"cannot read the annotations of {annotated.__qualname__}: {error}; define the type at module level"
-        ) from None
+        remedy = "it needs Python 3.15" if error.name == "frozendict" else "define the type at module level"
+        raise UsageError(f"cannot read the annotations of {annotated.__qualname__}: {error}; {remedy}") from None
 
 
 def check_depth(depth: int) -> None:

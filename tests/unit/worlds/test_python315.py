@@ -8,6 +8,7 @@ import pytest
 
 from failover import UsageError, WrongVersion
 from failover.rooms import LocalRoom, adapter, room_clock, stored
+from failover.rooms.guests.json_values import to_json
 from failover.rooms.rules.migration import load_for_player, migrated
 from failover.rooms.rules.schema import schema_of
 from failover.worlds import Model, SavedWorld, World, new_codec
@@ -204,8 +205,16 @@ def test_annotations_can_name_both_types(monkeypatch):
     shop = eval("Shop(frozendict(ore=[1]), [EMPTY, 'EMPTY', 3])", vars(model))
     converter = Converter(model.Shop, "state")
     data = decode_untrusted(encode(converter.dump(shop, size_max=1000)))
-    for copy in (converter.load(data), converter.restore(data, converter.layout)):
+    for copy in (converter.load(data), converter.restore(data, converter.layout), converter.adapt(shop)):
         assert copy == shop and type(copy.prices) is type(shop.prices)
+    assert to_json([shop.prices, model.EMPTY]) == [{"ore": [1]}, "EMPTY"]
+
+
+def test_an_annotation_that_python_3_14_lacks_is_explained(monkeypatch):
+    monkeypatch.delattr("builtins.frozendict", raising=False)
+    model = module_of(monkeypatch, "import typing\nclass Shop(typing.NamedTuple): prices: frozendict[str, int]")
+    with pytest.raises(UsageError, match=r"needs Python 3\.15"):
+        Converter(model.Shop, "state")
 
 
 @python315
