@@ -55,6 +55,7 @@ HostingEvent = (
     | rooms.MoveRejected
     | rooms.EventsMissed
     | rooms.ReachChanged
+    | rooms.RulesDiffer
     | rooms.RoomClosed
 )
 """Any event that `Hosting.poll` returns. `str(event)` is a sentence for the player."""

@@ -166,6 +166,26 @@ class RulesFailed:
 
 
 @dataclass(frozen=True)
+class RulesDiffer:
+    """A player's copy of the game has other rules than the host's, or another server script.
+
+    Every player gets this once for each such copy. That computer becomes the host only if no other one can, or
+    through `hand_over`.
+    """
+
+    name: str
+    """The name of the player whose copy differs."""
+    host_name: str
+    """The name of the player whose computer is the host."""
+
+    def __str__(self) -> str:
+        return (
+            f"{self.name}'s copy of the game differs from {self.host_name}'s, so the rules may change if the host "
+            "does. Install the same release on every computer."
+        )
+
+
+@dataclass(frozen=True)
 class HostMigrated(_Rewordable):
     """Another computer has taken over as the host. The game continues, and no action is needed."""
 
@@ -325,6 +345,7 @@ RoomEvent = (
     | SeatMoved
     | MoveRejected
     | RulesFailed
+    | RulesDiffer
     | HostMigrated
     | ReachChanged
     | Paused

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import typing
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -27,6 +28,7 @@ from failover.rooms.session.session import Session, open_session
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
 from failover.util.loop_thread import LoopThread
+from failover.util.sources import module_digest
 from failover.util.trio_tools import ki_protected
 from failover.util.worker import Worker
 
@@ -220,7 +222,15 @@ def room_options(
         listed=listed and target is None,
         plays=bool(plays),
         network=network,
+        source_digest=_source_digest(type(schema.game)),
     )
+
+
+def _source_digest(game: type[Game[Any]]) -> bytes:
+    module = sys.modules.get(game.__module__)
+    if module is None or module.__name__.startswith("failover."):  # a game with its own server has no rules
+        return b""
+    return module_digest(module)
 
 
 @ki_protected

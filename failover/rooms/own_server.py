@@ -99,6 +99,7 @@ class ServerLink:
         self.run_soon = link.notifier.run_soon
         self.notify = link.notifier.notify
         self.next_change = link.notifier.next_change
+        self.set_source_digest = link.copies.set_digest
         self._member = member
         self._link = link
 

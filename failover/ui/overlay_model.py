@@ -24,6 +24,7 @@ from failover.rooms import (
     ReachChanged,
     Reply,
     Room,
+    RulesDiffer,
     RulesFailed,
     SeatMoved,
     SeatRequested,
@@ -40,7 +41,15 @@ OWN_SOCKETS = "Between homes, this game also needs a VPN or its own forwarded po
 _FAILURES = {"crashed": "{} crashed.", "silent": "Lost contact with {}."}
 """A host also seems silent to a player whose own computer was frozen or offline."""
 _SHOWN_AS_THEY_ARE = (
-    MoveRejected | OutOfSync | PlayerChanged | ReachChanged | RulesFailed | SeatMoved | SeatRequested | SplitEnded
+    MoveRejected
+    | OutOfSync
+    | PlayerChanged
+    | ReachChanged
+    | RulesDiffer
+    | RulesFailed
+    | SeatMoved
+    | SeatRequested
+    | SplitEnded
 )
 
 

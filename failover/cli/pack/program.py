@@ -23,10 +23,11 @@ from pathlib import Path
 import failover
 from failover.cli.pack import licenses, working_folder
 from failover.cli.pack.servers import find_arguments
-from failover.hosting.script.command import Role, is_script, packed_name
+from failover.hosting.script.command import Role, is_script, main_file, packed_name
 from failover.node.hosting import packed_server, watchdog
 from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
 from failover.ui.launch_window import TOOLKITS
+from failover.util.sources import PACKED_DIGESTS, file_digest, game_files
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 
 ARCHIVE_FORMAT = "zip" if sys.platform == "win32" else "gztar"
@@ -117,6 +118,7 @@ analysis = Analysis(
 )
 sources = [source for _, source, kind in analysis.pure + analysis.binaries + analysis.datas if kind != "SYMLINK"]
 (work / "sources.json").write_text(json.dumps(sources))
+(work / "modules.json").write_text(json.dumps({name: source for name, source, _ in analysis.pure}))
 
 # On macOS, Python may be a framework, which codesign rejects once a package has turned its links into copies. The
 # bootloader only needs the library, so that replaces its link in the top folder. This must precede COLLECT, which
@@ -311,6 +313,8 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
         text, unlicensed = licenses.collect(sources)
         (built / licenses.FILE_NAME).write_text(text, encoding="utf-8")
         (built / "_internal" / PACKED_DISTRIBUTIONS).write_text(describe_packed(sources), encoding="ascii")
+        digests = _source_digests(recipe, json.loads((work / "modules.json").read_bytes()))
+        (built / "_internal" / PACKED_DIGESTS).write_text(json.dumps(digests), encoding="ascii")
         changes_folder = recipe.changes_folder
         if changes_folder is None:
             changes_folder = not working_folder.locates_its_data(recipe.script, sources)
@@ -325,6 +329,19 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
         "the packed program cannot start",
     )
     return unlicensed
+
+
+def _source_digests(recipe: Recipe, modules: dict[str, str]) -> dict[str, str]:
+    """Return the digest of each module that can hold the rules or the server, given the source of every module."""
+    own_files = set(game_files(recipe.script))
+    paths = {name: Path(source) for name, source in modules.items() if Path(source).resolve() in own_files}
+    paths["__main__"] = recipe.script
+    for server in recipe.servers:
+        if isinstance(server, Path):
+            paths[packed_name(server.name, "server")] = server
+        elif server in modules:
+            paths[server] = main_file(Path(modules[server]))
+    return {name: file_digest(path).hex() for name, path in sorted(paths.items())}
 
 
 def _executable_name(recipe: Recipe) -> str:

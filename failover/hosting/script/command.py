@@ -17,6 +17,7 @@ from failover import UsageError
 from failover.hosting.script.messages import VARIABLE
 from failover.node.hosting.packed_server import SERVER_ARGUMENT
 from failover.node.hosting.watchdog_command import is_packed, packed_executable
+from failover.util.sources import file_digest, packed_digest
 
 Role = Literal["server", "client"]
 Stamps = dict[Path, tuple[int, int]]
@@ -32,6 +33,12 @@ class Command:
     path: Path | None = None
     """The script's source, unless the game is packaged."""
 
+    def read_digest(self) -> bytes:
+        """Return what identifies this copy of the script; see `util.sources`."""
+        if self.path is None:
+            return packed_digest(self.arguments[-1])
+        return file_digest(main_file(self.path))
+
     def read_stamps(self) -> Stamps:
         """Return what changes when the script or a module beside it is edited, or a package is installed."""
         if self.path is None:
@@ -45,6 +52,11 @@ class Command:
                 status = path.stat()
                 stamps[path] = status.st_mtime_ns, status.st_size
         return stamps
+
+
+def main_file(path: Path) -> Path:
+    """Return the file that `python -m` runs for the module or the package whose source is `path`."""
+    return path.with_name("__main__.py") if path.name == "__init__.py" else path
 
 
 def is_script(server: str) -> bool:

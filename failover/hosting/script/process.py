@@ -45,6 +45,7 @@ class ScriptProcess:
         on_failure: Callable[[messages.Failed], None],
     ) -> None:
         self.stamps = command.read_stamps()
+        self.source_digest = command.read_digest()
         self.attached: messages.Attached | None = None
         self.mistakes: dict[str, messages.Mistake] = {}
         """The first of each kind."""

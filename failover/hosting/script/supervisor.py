@@ -141,6 +141,7 @@ class Supervisor(OwnServer):
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""
         self._role.on_linked(link)
+        link.set_source_digest(self._process.source_digest)
 
     def on_event(self, event: failover.Event) -> None:
         """See `OwnServer`."""
@@ -281,6 +282,9 @@ class Supervisor(OwnServer):
     def _update_status(self) -> None:
         status = Status(Ability.ENDED) if self.ending.text else self._readiness.status(self._process)
         self._role.availability.script_status = status
+        if self._dialer is not None:
+            # A script that fails must not be the standard by which a corrected one is ranked last.
+            self._role.link.set_source_digest(self._process.source_digest if status is None else b"")
 
     async def _watch_standby(self) -> NoReturn:
         while True:

@@ -29,6 +29,7 @@ from failover.node.member_internals import MemberInternals
 from failover.rooms.events import MoveRejected, MovesDiscarded
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
+from failover.rooms.player.copies import Copies
 from failover.rooms.player.crash_warning import CrashWarning
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.invitation import RoomInvitation
@@ -91,7 +92,8 @@ class Link:
         """Whether this member, if it is the host, must commit each tick instead of streaming it."""
         self.stragglers: set[MemberId] = set()
         """On the leader, the followers that get no streamed ticks, which leaves their links to the log."""
-        self.live = LiveValues(self.notifier.run_soon, is_streamed=schema.is_streamed)
+        self.copies = Copies(self.notifier)
+        self.live = LiveValues(self.notifier.run_soon, self.copies.on_message, is_streamed=schema.is_streamed)
         self.crash_warning = CrashWarning(self.notifier)
         self.connectivity = Connectivity(self.notifier, self.crash_warning, continue_after_s)
         self.invitation = RoomInvitation(schema.game, self.notifier)
@@ -172,7 +174,9 @@ class Link:
     def on_event(self, event: failover.Event) -> None:
         """Handle one of the member's events."""
         self.connectivity.on_event(event)
-        if isinstance(event, failover.MemberLeft) and event.was_removed:
+        if isinstance(event, failover.HostChanged):
+            self.copies.on_host(event.host)
+        elif isinstance(event, failover.MemberLeft) and event.was_removed:
             self.inbox.kicked.add(event.member)
         elif isinstance(event, failover.MemberConnected):  # joining another copy of the game can undo a kick
             self.inbox.kicked.discard(event.member)
@@ -254,6 +258,7 @@ class Link:
         receiver = StateReceiver(self._member, self._on_streamed)
         self._nursery.start_soon(self._publish_changes, receiver)
         self._nursery.start_soon(self.live.run, self._member)
+        self._nursery.start_soon(self.copies.run, self._member)
         self._nursery.start_soon(report_lag, self._member, self.notifier, receiver)
         await self.outbox.run(self._member, arrival_match, self._publish)
 

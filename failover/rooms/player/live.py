@@ -7,6 +7,7 @@ In a streamed game, each member also tells the senders whether its program reads
 gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
 and so gets every value. A notice sorts before every key, so an older library takes it for a stale value.
 A game's own server reports failing or slow saves in a notice: any value would mean that it has stopped.
+The messages of `copies` are notices too.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ import trio
 
 from failover import Closed, Member, MemberId, Unreliable
 from failover.node.member_internals import MemberInternals
+from failover.rooms.player import copies
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 
@@ -46,8 +48,15 @@ BACKGROUND_S = 0.35
 class LiveValues:
     """The encoded live values that one player knows. `run` executes in the member's trio loop."""
 
-    def __init__(self, run_soon: Callable[[Callable[[], None]], None], *, is_streamed: bool = False) -> None:
+    def __init__(
+        self,
+        run_soon: Callable[[Callable[[], None]], None],
+        on_digest: Callable[[MemberId, bytes], None],
+        *,
+        is_streamed: bool = False,
+    ) -> None:
         self._run_soon = run_soon
+        self._on_digest = on_digest
         self._is_streamed = is_streamed
         self._member: Member[RoomView] | None = None
         self._received: dict[bytes, bytes] = {}
@@ -203,6 +212,8 @@ class LiveValues:
         elif message == READING:
             if self._not_reading_until.pop(sender, None) is not None:
                 self._on_new_reader()
+        elif message.startswith(copies.PREFIX):
+            self._on_digest(sender, message)
         elif message[:KEY_SIZE] > self._received.get(sender, b"")[:KEY_SIZE]:
             self._received[sender] = message
             if self._is_streamed and now >= self._notified_at.get(sender, -math.inf) + NOTICE_S:

@@ -32,6 +32,10 @@ async def open_room_member(
     create: bool = False,
 ) -> Member[RoomView]:
     """Open a member on a storage file, and attach it to the link. It stays open until `stack` is closed."""
+    network = options.for_member()
+    fitness = network.get("fitness")
+    if fitness is None or callable(fitness):  # `open_member` reports anything else
+        network["fitness"] = partial(link.copies.rate_fitness, fitness)
     opening = options.runtime.open_member(
         options.schema,
         path,
@@ -40,7 +44,7 @@ async def open_room_member(
         former_key=link.former_key,
         serve=partial(_serve_room, options, link, path),
         name=link.name,
-        **options.for_member(),
+        **network,
     )
     member = await stack.enter_async_context(opening)
     link.attach(member)

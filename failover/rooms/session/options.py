@@ -77,6 +77,8 @@ class RoomOptions:
     """The remaining keyword arguments, for `open_member` and for the gateway."""
     runtime: Runtime = Runtime()
     extension: Extension = field(default_factory=Extension)
+    source_digest: bytes = b""
+    """Identifies this copy of the rules; see `util.sources`."""
 
     @property
     def code(self) -> str | None:

@@ -122,6 +122,7 @@ class Session:
         self._gateway = _new_gateway(options)
         continue_after_s = schema.game.continue_after_s if options.runtime.may_fork else None
         self.link = Link(schema, options.surroundings.clock, options.name, options.plays, continue_after_s)
+        self.link.copies.set_digest(options.source_digest)
         self.state = SessionState.ARRIVING
         self.slot: SaveSlot
         """The saved room, in every state but ARRIVING."""

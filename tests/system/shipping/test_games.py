@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from demo_game.play import journal
+from failover.util.sources import PACKED_DIGESTS, file_digest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import wait_for
@@ -146,6 +147,8 @@ def test_a_packed_game_opens_relative_paths_and_resumes_the_objects_of_its_scrip
     program = pack_and_unpack(tmp_path, "walk.py", "--data", "maps") / "walk"
     shutil.rmtree(tmp_path / "maps")
     assert "at 42" in run(program, cwd=tmp_path, env=environment)
+    digests = json.loads((program.parent / "_internal" / PACKED_DIGESTS).read_bytes())
+    assert digests["__main__"] == file_digest(tmp_path / "walk.py").hex()
 
 
 def test_a_packed_game_runs_its_server_script_and_replaces_an_unpacked_host(tmp_path):
@@ -174,3 +177,4 @@ def test_a_packed_game_runs_its_server_script_and_replaces_an_unpacked_host(tmp_
                 game.next_line(r"^Gold: \d+$")
             gold = [int(each) for each in re.findall(r"^Gold: (\d+)\n", game.output, re.MULTILINE)]
             assert gold == list(range(1, len(gold) + 1))
+            assert "differs" not in game.output

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import signal
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
@@ -53,6 +54,22 @@ def test_a_syntax_error_is_reported_to_everyone_until_it_is_corrected(game, tmp_
     assert ben.ask("") == pid
     ada.kill()
     assert ben.ask("second") == ["first", "second"]
+
+
+def test_a_script_that_differs_is_named_once_and_is_the_last_to_take_over(game, tmp_path):
+    ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, SERVE))
+    ben = game.start("Ben", server=write_script(tmp_path / "Ben", ATTACH, "STEP = 1\n", SERVE))
+    equal = write_script(tmp_path / "Cyn", ATTACH, SERVE)
+    Path(equal).write_text(Path(equal).read_text(), newline="\r\n")
+    cyn = game.start("Cyn", server=equal)
+    wait_until_hosting(ada, ben, cyn)
+    for player in (ada, ben, cyn):
+        player.expect("Ben's copy of the game differs from Ada's")
+    wait_for(lambda: ada.status()["next_host"] == "Cyn")
+    ada.type("hand_over Ben")
+    cyn.expect("Ben is now the host")
+    assert cyn.ask("first") == ["first"]
+    assert [each.output.count("differs") for each in (ada, ben, cyn)] == [1, 1, 1]
 
 
 def test_an_outdated_script_is_noticed_once_the_world_needs_the_new_one(game, tmp_path):

@@ -1,0 +1,127 @@
+"""Computes the digest by which two computers compare their copies of a game's rules or of its server script.
+
+The digest covers the whole text of one file, and the functions of the game's other modules that it imports,
+directly or not. Those modules' other statements are left out, because that is where a player's own settings are.
+
+Equal copies must never differ, so the digest depends only on the text: not on the Python version, the line
+endings, the names of files, or which modules happen to be loaded. An empty digest stands for an unknown source.
+"""
+
+import ast
+import hashlib
+import json
+import os
+import sys
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache, lru_cache
+from importlib.util import decode_source
+from pathlib import Path
+from types import ModuleType
+from typing import NamedTuple
+
+DIGEST_SIZE = 7
+PACKED_DIGESTS = "failover-sources.json"
+"""The file in a packed game that holds the digest of each module, in place of the source."""
+
+
+class _Import(NamedTuple):
+    level: int
+    """The number of leading dots."""
+    names: tuple[str, ...]
+
+
+class _Source(NamedTuple):
+    text: str
+    functions: list[str]
+    imports: list[_Import]
+
+
+@cache  # the file may be edited while its old code is still running
+def module_digest(module: ModuleType) -> bytes:
+    """Return the digest of an imported module."""
+    if getattr(sys, "frozen", False):
+        return packed_digest(module.__name__)
+    path = getattr(module, "__file__", None)
+    return file_digest(Path(path)) if path else b""
+
+
+def packed_digest(module: str) -> bytes:
+    """Return the digest that `failover pack` has recorded for one of this program's modules."""
+    with suppress(AttributeError, OSError, KeyError):  # another tool has packed the game
+        digests = json.loads(Path(sys._MEIPASS, PACKED_DIGESTS).read_bytes())  # type: ignore[attr-defined]
+        return bytes.fromhex(digests[module])
+    return b""
+
+
+def file_digest(path: Path) -> bytes:
+    """Return the digest of a script or a module."""
+    files = game_files(path)
+    with suppress(OSError, SyntaxError, ValueError):
+        if files:
+            functions = sorted(text for each in files[1:] for text in _read(each).functions)
+            described = json.dumps([_read(files[0]).text, functions])
+            return hashlib.blake2b(described.encode(), digest_size=DIGEST_SIZE).digest()
+    return b""
+
+
+def game_files(path: Path) -> list[Path]:
+    """Return a file, followed by the game's modules to which its imports lead, or nothing if that is unknown."""
+    with suppress(OSError, SyntaxError, ValueError):
+        files = [path.resolve()]
+        folder = files[0].parent
+        if any(folder.glob("*.dist-info")):  # the game's modules cannot be told from its libraries
+            return []
+        for file in files:
+            for statement in _read(file).imports:
+                files += [each for each in _resolve(statement, file, folder) if each not in files]
+        return files
+    return []
+
+
+def _resolve(statement: _Import, importer: Path, folder: Path) -> Iterator[Path]:
+    """Yield the files that an import runs, if they are in `folder` or in the package that contains it."""
+    if statement.level:
+        if statement.level <= len(importer.parents):
+            yield from _descend(importer.parents[statement.level - 1], statement.names)
+    elif statement.names[0] != "failover":
+        top = folder
+        while (top.parent / "__init__.py").is_file() and top != top.parent:
+            top = top.parent
+        yield from _descend(top.parent if statement.names[0] == top.name else folder, statement.names)
+
+
+def _descend(folder: Path, names: tuple[str, ...]) -> Iterator[Path]:
+    for name in names:
+        entries = os.listdir(folder)  # unlike a lookup, this is case-sensitive on every system
+        is_package = name in entries and (folder / name / "__init__.py").is_file()
+        if not is_package and f"{name}.py" in entries:
+            yield folder / f"{name}.py"
+            return
+        folder /= name
+        if is_package:
+            yield folder / "__init__.py"
+        elif name not in entries or not folder.is_dir():
+            return
+
+
+def _read(path: Path) -> _Source:
+    return _parse(decode_source(path.read_bytes()).rstrip())
+
+
+@lru_cache(maxsize=1024)
+def _parse(text: str) -> _Source:
+    with warnings.catch_warnings(action="ignore"):  # importing the module reports these
+        tree = ast.parse(text)
+    lines = text.split("\n")
+    source = _Source(text, [], [])
+    for node in ast.walk(tree):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
+            source.functions.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
+        elif isinstance(node, ast.Import):
+            source.imports.extend(_Import(0, tuple(each.name.split("."))) for each in node.names)
+        elif isinstance(node, ast.ImportFrom):
+            package = node.module.split(".") if node.module else []
+            source.imports.extend(_Import(node.level, (*package, each.name)) for each in node.names)
+    return source

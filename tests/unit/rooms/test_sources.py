@@ -1,0 +1,73 @@
+"""Copies of a game have the same digest exactly if their rules have the same text."""
+
+import pytest
+
+from failover.util.sources import file_digest
+
+GAME = {
+    "rules.py": "import settings\nfrom engine import combat\n\nSTEP = 10\n\ndef later():\n    import scoring\n",
+    "settings.py": "NAME = 'Ada'\n\nclass Keys:\n    up = 'w'\n\ndef load():\n    return NAME\n",
+    "engine/__init__.py": "",
+    "engine/combat.py": "from .dice import roll\n\nclass Unit:\n    def hit(self):\n        return 3\n",
+    "engine/dice.py": "import engine.combat\n\ndef roll():\n    return 'é\\d' and 4\n",
+    "scoring.py": "def score():\n    return 5\n",
+    "window.py": "import rules\n\ndef draw():\n    return 6\n",
+}
+
+
+def install(folder, old="", new="", **options):
+    for name, text in GAME.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text.replace(old, new), **{"encoding": "utf-8", "newline": "\n"} | options)
+    return folder / "rules.py"
+
+
+@pytest.fixture
+def original(tmp_path):
+    digest = file_digest(install(tmp_path / "original"))
+    assert digest
+    return digest
+
+
+@pytest.mark.parametrize("edit", ["STEP = 10", "return 3", "and 4", "return 5"])
+def test_an_edit_of_the_rules_or_of_a_function_that_they_import_is_a_difference(tmp_path, original, edit):
+    assert file_digest(install(tmp_path, edit, f"{edit}0")) not in (original, b"")
+
+
+@pytest.mark.parametrize(("old", "new"), [("'Ada'", "'Ben'"), ("'w'", "'z'"), ("return 6", "return 7")])
+def test_settings_and_modules_that_the_rules_do_not_import_are_no_difference(tmp_path, original, old, new):
+    assert file_digest(install(tmp_path, old, new)) == original
+
+
+@pytest.mark.parametrize("options", [{"newline": "\r\n"}, {"newline": "\r"}, {"encoding": "utf-8-sig"}])
+def test_line_endings_and_a_byte_order_mark_are_no_difference(tmp_path, original, options):
+    assert file_digest(install(tmp_path, **options)) == original
+
+
+def test_the_digest_is_the_same_on_every_system_and_python(original):
+    assert original.hex() == "bf959a6bed752c"
+
+
+def test_the_name_of_the_file_and_a_copy_of_the_library_beside_it_are_no_difference(tmp_path):
+    path = install(tmp_path, "import settings", "import failover")
+    before = file_digest(path)
+    (tmp_path / "failover.py").write_text("def attach():\n    pass\n")
+    assert file_digest(path.rename(tmp_path / "rules (1).py")) == before
+
+
+def test_an_installed_package_has_the_digest_of_its_checkout(tmp_path):
+    (tmp_path / "site-packages" / "game-1.dist-info").mkdir(parents=True)
+    digests = []
+    for folder in ("checkout", "site-packages"):
+        install(tmp_path / folder, "from .dice", "import scoring\nfrom .dice")
+        digests.append(file_digest(tmp_path / folder / "engine" / "combat.py"))
+    assert digests[0] == digests[1] != b""
+    (tmp_path / "checkout" / "engine" / "dice.py").write_text("def roll():\n    return 1\n")
+    assert file_digest(tmp_path / "checkout" / "engine" / "combat.py") != digests[0]
+
+
+def test_a_source_that_cannot_be_read_or_told_from_the_libraries_is_unknown(tmp_path):
+    assert file_digest(tmp_path / "missing.py") == b""
+    assert file_digest(install(tmp_path / "broken", "return 5", "return )")) == b""
+    (tmp_path / "vendored" / "trio-1.dist-info").mkdir(parents=True)
+    assert file_digest(install(tmp_path / "vendored")) == b""
