@@ -20,7 +20,7 @@ from failover.rooms import Reply, is_tryout
 from failover.rooms.own_server import compare_constants, world_model
 from failover.worlds import (
     LiveWorld,
-    OnDrop,
+    Loss,
     SavedWorld,
     Unreadable,
     is_entry,
@@ -113,21 +113,32 @@ class Keeper:
         """Return a captured world in the form that a process without the game's classes can hold."""
         return seal(SavedWorld(data, self.codec.shape, self.codec.record_constants(data), self._version))
 
-    def fit(self, sealed: bytes, *, is_from_peer: bool, on_drop: OnDrop) -> bytes | None:
-        """Reverse `seal`, and convert the world to this program's classes. Raises WrongVersion."""
+    def fit(self, sealed: bytes, *, is_from_peer: bool, is_droppable: bool) -> tuple[bytes | None, Loss]:
+        """Reverse `seal`, and convert the world to this program's classes. Raises WrongVersion.
+
+        Args:
+            is_droppable: Whether values may be dropped without a higher version.
+        """
         saved = None
+        dropped: list[str] = []
         try:
             saved = unseal_untrusted(sealed, is_from_peer=is_from_peer)
             if saved is None:
-                return None
-            if saved.version < self._version and self._migrate is not None:
+                return None, Loss()
+            is_older = saved.version < self._version
+            if is_older and self._migrate is not None:
                 convert = partial(self._run_migrate, self._migrate, saved.version)
-                return self.codec.capture(self.codec.migrate(saved, convert, on_drop))
-            if saved.shape == self.codec.shape:
-                return saved.data
-            return self.codec.capture(self.codec.restore(saved, on_drop))
+                data = self.codec.capture(self.codec.migrate(saved, convert, dropped.append))
+                return data, Loss(dropped, is_migrating=True)
+            if self.codec.is_native(saved):
+                return saved.data, Loss()
+            data = self.codec.capture(self.codec.restore(saved, dropped.append))
+            rename = "" if is_older else self.codec.find_rename(saved, dropped)
         except Mismatch as error:
             raise self.explain_misfit(saved.version if saved else self._version, error) from None
+        if dropped and not is_older and not is_droppable:
+            raise self.explain_misfit(saved.version, f"the copies differ, and this one would drop {dropped[0]}")
+        return data, Loss(dropped, rename and str(self.explain_misfit(saved.version, rename)))
 
     def explain_misfit(self, version: int, problem: object) -> WrongVersion:
         """Return the error for a world that was saved by `version` of the game, and that does not fit."""

@@ -32,6 +32,7 @@ from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.room import EventIterator
+from failover.rooms.rules.migration import state_digest
 from failover.rooms.rules.model import TYPE_CODECS
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
@@ -139,6 +140,11 @@ class ServerLink:
     def is_saved_again(self) -> bool:
         """Whether the world has changed since the player entered the room."""
         return self._link.publisher.first_world not in (None, self.published.game)
+
+    @property
+    def is_droppable(self) -> bool:
+        """Whether a server may drop values from `world`, because this computer has archived it before an edit."""
+        return bool(self._link.droppable) and self._link.droppable == state_digest(self._member.state.room)
 
     @property
     def server_id(self) -> bytes:

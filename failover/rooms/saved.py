@@ -20,6 +20,7 @@ import os
 import re
 import secrets
 import time
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -27,9 +28,9 @@ from typing import Any, Literal
 
 import platformdirs
 
-from failover import FailoverError, StorageFailed, StorageInUse
+from failover import FailoverError, Storage, StorageFailed, StorageInUse
 from failover.logs import player_logger
-from failover.node.bootstrap.archives import Archive, archives_in, delete_archive
+from failover.node.bootstrap.archives import Archive, archive_storage, archives_in, delete_archive
 from failover.rooms import salvage
 from failover.rooms.codes import TICKET_PREFIX, key_of
 from failover.rooms.game import Game
@@ -135,6 +136,10 @@ class Summary:
     """The `private_key` of the damaged room that this one replaces, until that member has left the cluster."""
     is_damaged: bool = False
     """Whether the storage file is known to be unusable, and is kept only in case it can be repaired."""
+    types: str = ""
+    """Identifies the types with which this computer last opened the room, if they are known; see `edits`."""
+    droppable: str = ""
+    """The `state_digest` of a state that has been archived, and from which an edit may thus drop values."""
 
     @property
     def has_ended(self) -> bool:
@@ -236,6 +241,25 @@ def unarchived(game: type[Game[Any]], room: SavedRoom) -> Path:
     return path
 
 
+def keep_earlier(
+    source: Storage | Path,
+    path: Path,
+    summary: Summary,
+    entropy: Callable[[int], bytes],
+    last_index: int | None = None,
+) -> None:
+    """Archive a room as it was before it lost values, which is up to `last_index`. Raises StorageFailed.
+
+    The archive gets a summary of its own, so that the game's earlier version can still list it.
+    """
+    kept = _unused_path(path.parent)
+    if not write_summary(
+        kept, Summary(summary.version, summary.name, summary.players, constants=summary.constants)
+    ):
+        raise StorageFailed(f"cannot keep a copy of {path} before converting it; is the disk full?")
+    archive_storage(source, kept, entropy, last_index)
+
+
 def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[float, Path, Summary]]:
     """Return the last use, path and summary of each room, newest first, including hidden and newer ones."""
     rooms = []
@@ -287,6 +311,8 @@ def read_summary(path: Path) -> Summary | None:
             private_key=bytes.fromhex(values.get("private_key", "")).hex(),
             former_key=bytes.fromhex(values.get("former_key", "")).hex(),
             is_damaged=bool(values.get("is_damaged")),
+            types=str(values.get("types", "")),
+            droppable=str(values.get("droppable", "")),
         )
     return None
 

@@ -116,7 +116,7 @@ from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
 from failover.worlds.graph_codec import new_codec
 from failover.worlds.live_world import LiveWorld
-from failover.worlds.model import Model, OnDrop, SavedWorld, World
+from failover.worlds.model import Loss, Model, OnDrop, SavedWorld, World
 from failover.worlds.observer import Observer
 from failover.worlds.opaque_codec import NO_WORLD, OpaqueCodec, seal, unseal_untrusted
 from failover.worlds.static.cache import ReaderCaches, StaticCache
@@ -129,6 +129,7 @@ __all__ = [
     "STATE_MAX",
     "VARIABLE_LOCK",
     "LiveWorld",
+    "Loss",
     "Model",
     "Observer",
     "OnDrop",

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from failover import UsageError
@@ -19,7 +19,7 @@ from failover.worlds.annotated.conversion import (
     encode_bounded,
 )
 from failover.worlds.annotated.layout_search import find_layout
-from failover.worlds.annotated.layouts import Layout
+from failover.worlds.annotated.layouts import Layout, added_fields, describe_rename
 from failover.worlds.annotated.shapes import TooLarge, UnsupportedType, combined, too_large
 from failover.worlds.codec import WorldCodec
 from failover.worlds.constants.guard import Constants
@@ -70,7 +70,7 @@ class AnnotatedCodec(WorldCodec):
         except UnsupportedType as error:
             raise Mismatch(f"{error.problem}. {self._suggestion([annotation, error.cls])}", error.path) from None
         self.layout = self.converter.layout
-        self.shape = self.converter.shape
+        self.shape = self.types_digest = self.converter.shape
         self._last: tuple[bytes, Plain] = b"", Plain(None)
         """The state that was last stored or loaded, in both forms, which spares the host decoding it.
 
@@ -116,6 +116,10 @@ class AnnotatedCodec(WorldCodec):
     def migrate(self, saved: SavedWorld, convert: Callable[[Any], Any], on_drop: OnDrop) -> World:
         """Pass plain data to `convert`, because the earlier classes may no longer exist."""
         return World(self.converter.adapt(convert(self.thaw(saved)), on_drop))
+
+    def find_rename(self, saved: SavedWorld, dropped: Sequence[str]) -> str:
+        """The two fields may be in different classes, because a move loses the value too."""
+        return describe_rename(dropped, added_fields(self._layout_of(saved), self.layout))
 
     def largest_part(self, world: World) -> str:
         """Also suggest `state_types`, which the remedy needs."""

@@ -31,6 +31,8 @@ class WorldCodec(ABC):
     """The digest of `layout`. Programs with equal shapes read each other's bytes without fitting them."""
     constants_digest = ""
     """A hash of the names and contents of the program's constants, or "" if no edit can confuse them."""
+    types_digest = ""
+    """Changes with any edit that can make `restore` drop a value. Unlike `shape`, it is not stored in a world."""
     converter: Converter
     """Converts the state by its annotation. With `state_types`, it only reads the saves that predate them."""
     clocked: Sequence[ModuleType] = ()
@@ -57,6 +59,14 @@ class WorldCodec(ABC):
     @abstractmethod
     def largest_part(self, world: World) -> str:
         """Name the part of a world that takes the longest to encode, and the remedy."""
+
+    def is_native(self, saved: SavedWorld) -> bool:
+        """Return whether a world needs no fitting, and is certain to lose nothing in `restore`."""
+        return saved.shape == self.shape
+
+    def find_rename(self, saved: SavedWorld, dropped: Sequence[str]) -> str:
+        """Describe a field that is gone and one that is new, if there are both. `restore` supplies `dropped`."""
+        return ""
 
     def record_constants(self, data: bytes) -> bytes:
         """Return `SavedWorld.constants` for bytes that this program has written."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import traceback
 import typing
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
 from functools import partial
 from types import UnionType
 from typing import Any
@@ -27,11 +27,12 @@ from failover.worlds.environment.variables import StoredVariables
 from failover.worlds.failures import describe, is_interruption
 from failover.worlds.format import (
     Numbering,
+    decode_form_untrusted,
     is_object_graph,
     split_sections_untrusted,
 )
 from failover.worlds.graph.assembly import summarize
-from failover.worlds.graph.forms import Form
+from failover.worlds.graph.forms import Form, resolve_untrusted
 from failover.worlds.graph.reader import Incomplete, Loaded, read_untrusted
 from failover.worlds.graph.writer import Written, write
 from failover.worlds.model import Model, OnDrop, SavedWorld, World
@@ -89,6 +90,8 @@ class GraphCodec(WorldCodec):
         self.constants_digest = self._identities.digest()
         self.layout = Layout("objects", digest + self.constants_digest, self.variables.names)
         self.shape = self.layout.digest
+        transients = sorted((each.owner.__name__, each.name) for each in self.catalog.transients)
+        self.types_digest = Layout("objects", f"{digest} {transients}", self.variables.names).digest
         self.needs_new_format = bool(self.variables or self.catalog.statics)
         self._advice = StaticAdvice(self.catalog, self.notices)
         self._write_root: Callable[..., Written] = partial(write, self.catalog, self.constants)
@@ -102,7 +105,7 @@ class GraphCodec(WorldCodec):
         """Read a graph, or an annotated state from before the game had `state_types`."""
         if is_object_graph(saved.data) or saved.shape == self.shape:
             loaded = self.read(saved.data, resolver=self.resolver_for(saved), cache=cache)
-            return self.world_of(loaded, self._dropping(saved, on_drop))
+            return self._fitted_world(loaded, saved, on_drop)
         if saved.shape != self._annotated.shape and any(each.kind == "any" for each in self.converter.root.walk()):
             # Without its annotation, a saved dataclass would silently become a dict.
             raise Mismatch("was saved under other annotations, before the game had state_types", "state")
@@ -128,7 +131,7 @@ class GraphCodec(WorldCodec):
                 world.state = self._migrate_annotated(saved, convert, on_drop)
             return world
         loaded = read_untrusted(self.catalog, saved.data, resolver=self.resolver_for(saved))
-        world = self.world_of(loaded, self._dropping(saved, on_drop))
+        world = self._fitted_world(loaded, saved, on_drop)
         with self.constants.watching():
             with self.variables.installed(world):
                 world.state = convert(world.state)
@@ -140,6 +143,20 @@ class GraphCodec(WorldCodec):
     def largest_part(self, world: World) -> str:
         """Also consider the constants, which each call compares."""
         return self._advice.largest_part(world, self.constants.largest())
+
+    def is_native(self, saved: SavedWorld) -> bool:
+        """The shape does not show that an attribute with a default is transient."""
+        if saved.shape != self.shape or not self.catalog.transients:
+            return saved.shape == self.shape
+        with suppress(Mismatch):  # restoring reports this
+            return all(set(form.discarded.values()) <= form.defaults.keys() for form in self._forms_of(saved))
+        return False
+
+    def find_rename(self, saved: SavedWorld, dropped: Sequence[str]) -> str:
+        """An object keeps an attribute that its class no longer has, but the game stops reading it."""
+        if not is_object_graph(saved.data):
+            return self._annotated.find_rename(saved, dropped)
+        return next(filter(None, map(Form.find_rename, self._forms_of(saved))), "")
 
     def record_constants(self, data: bytes) -> bytes:
         """See `Identities`."""
@@ -276,13 +293,17 @@ class GraphCodec(WorldCodec):
                 return state
             raise
 
-    def _dropping(self, saved: SavedWorld, on_drop: OnDrop) -> OnDrop | None:
-        """Return `on_drop` if this program may discard saved variables that it does not list, and otherwise None.
+    def _fitted_world(self, loaded: Loaded, saved: SavedWorld, on_drop: OnDrop) -> World:
+        """Discarding a saved variable takes a higher version. This program may merely lack a `stored` entry."""
+        for name in sorted({name for section in loaded.sections for name in section.dropped}):
+            on_drop(name)
+        return self.world_of(loaded, on_drop if saved.version < self.model.version else None)
 
-        That takes a higher version than the save's. With the same version, this program may be an outdated copy
-        that lacks a `stored` entry, and discarding the variable would lose the other players' data.
-        """
-        return on_drop if saved.version < self.model.version else None
+    def _forms_of(self, saved: SavedWorld) -> list[Form]:
+        """Return the forms of a graph's objects, without its constants. Raises Mismatch."""
+        names = [each for each in sorted(saved.forms() or ()) if not decode_form_untrusted(each).is_constant]
+        forms = [resolve_untrusted(self.catalog, each) for each in names]
+        return [each for each in forms if isinstance(each, Form)]
 
     def _check_root(self, state: object) -> None:
         if not issubclass(type(state), self._root):

@@ -51,6 +51,17 @@ class World:
     variables: dict[str, Any] = field(default_factory=dict)
 
 
+class Loss(NamedTuple):
+    """What a program would lose of a saved world by converting it to its own types."""
+
+    dropped: Sequence[str] = ()
+    """The paths of the values for which the types have no place."""
+    rename: str = ""
+    """The error for an author who seems to have renamed a field without raising the version, or ""."""
+    is_migrating: bool = False
+    """Whether the game's `migrate` runs, which can drop anything."""
+
+
 class SavedWorld(NamedTuple):
     """An encoded world, and what a reader must know about the program that wrote it. All of it is untrusted."""
 

@@ -34,7 +34,7 @@ from failover.logs import player_logger
 from failover.rooms import Reply
 from failover.util.process_timing import hide_from_debuggers
 from failover.util.worker import Worker
-from failover.worlds import NO_WORLD, show_clock
+from failover.worlds import NO_WORLD, Loss, show_clock
 
 log = player_logger()
 
@@ -117,6 +117,7 @@ class ServerHost(ABC):
         self._players: tuple[Player, ...] = ()
         self._is_from_peer = False
         """See `SavedWorld.is_from_peer`."""
+        self._is_droppable = False
         self._fitted: bytes | None = None
         self._ended: Reply[None] | None = None
 
@@ -217,11 +218,12 @@ class ServerHost(ABC):
 
     def _fit(self, sealed: bytes) -> bytes | None:
         """Convert the earlier server's world only once, because `migrate` need not be deterministic."""
-
-        def warn(path: str) -> None:
-            log.warning("dropped %s from the world, because the game no longer has that field", path)
-
-        self._fitted = self._fitted or self._keeper.fit(sealed, is_from_peer=self._is_from_peer, on_drop=warn)
+        if self._fitted is None:
+            self._fitted, loss = self._keeper.fit(
+                sealed, is_from_peer=self._is_from_peer, is_droppable=self._is_droppable
+            )
+            for path in loss.dropped:
+                log.warning("dropped %s from the world, because the game no longer has that field", path)
         return self._fitted
 
 
@@ -293,9 +295,8 @@ class _ChildHost(ServerHost):
         self._crashes = CrashWatch(self._on_crash)
         show_clock(keeper.codec.clocked, self._room_time)
         os.environ[messages.DESCENDANT_VARIABLE] = str(setting)
-        self._send(
-            messages.Attached(keeper.codec.shape, keeper.codec.constants_digest, bool(keeper.codec.clocked))
-        )
+        codec = keeper.codec
+        self._send(messages.Attached(codec.shape, codec.constants_digest, codec.types_digest, bool(codec.clocked)))
         self._start_thread("control", self._receive)
         self._start_thread("saves", self._send_saves)
         self._started.wait()
@@ -434,14 +435,21 @@ class _ChildHost(ServerHost):
             case messages.Flush():
                 self._flush()
             case messages.Check():
-                try:
-                    self._keeper.fit(message.world, is_from_peer=message.is_from_peer, on_drop=lambda path: None)
-                except WrongVersion as error:
-                    self._send(messages.Misfit(str(error)))
+                self._send(self._check_world(message))
             case messages.Start():
                 self._saves.world = None if message.world == NO_WORLD else message.world
                 self._is_from_peer = message.is_from_peer
+                self._is_droppable = message.is_droppable
                 self._started.set()
+
+    def _check_world(self, check: messages.Check) -> Loss | messages.Misfit:
+        try:
+            _, loss = self._keeper.fit(
+                check.world, is_from_peer=check.is_from_peer, is_droppable=check.is_droppable
+            )
+        except WrongVersion as error:
+            return messages.Misfit(str(error))
+        return loss
 
     def _watch_listener(self) -> None:
         listeners.wait_until_listening(self._port)

@@ -16,6 +16,7 @@ from typing import Literal, NamedTuple, Self, get_args
 import cbor2
 
 from failover.hosting.save_queue import Save
+from failover.worlds import Loss
 
 VARIABLE = "FAILOVER_SERVER"
 """Holds the `Setting` until the script calls `attach`."""
@@ -47,10 +48,11 @@ class Setting(NamedTuple):
 
 
 class Check(NamedTuple):
-    """Asks whether a sealed world can be loaded. If not, `Misfit` precedes `Done`."""
+    """Asks whether a sealed world can be loaded. `Loss` or `Misfit` precedes `Done`."""
 
     world: bytes
     is_from_peer: bool
+    is_droppable: bool
 
 
 class Start(NamedTuple):
@@ -58,6 +60,7 @@ class Start(NamedTuple):
 
     world: bytes
     is_from_peer: bool
+    is_droppable: bool
 
 
 class Clock(NamedTuple):
@@ -106,6 +109,7 @@ class Attached(NamedTuple):
 
     shape: str
     constants_digest: str
+    types_digest: str
     is_clocked: bool
 
 
@@ -160,7 +164,7 @@ class Done(NamedTuple):
 
 
 ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Ended | Flush
-FromChild = Attached | Listening | Save | End | Mistake | Misfit | Failed | Done
+FromChild = Attached | Listening | Save | End | Mistake | Loss | Misfit | Failed | Done
 Message = ToChild | FromChild
 
 _TYPES = {each.__name__: each for each in get_args(Message)}

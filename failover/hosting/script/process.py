@@ -19,6 +19,7 @@ from failover.hosting.script.command import Command
 from failover.hosting.script.containment import open_contained
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
+from failover.worlds import Loss
 
 SECRET_TIMEOUT_S = 10.0
 ACCEPT_RETRY_S = 0.01
@@ -51,6 +52,8 @@ class ScriptProcess:
         """The first of each kind."""
         self.misfit = ""
         """The answer to the latest `Check`, or "" if that world fits."""
+        self.loss = Loss()
+        """What the script would lose of the latest world that has fitted."""
         self.exit_status: int | None = None
         """None unless the process has ended by itself."""
         self.is_over = False
@@ -98,10 +101,10 @@ class ScriptProcess:
         while not self.attached and not self.is_over:
             await self._changed.wait()
 
-    async def check(self, world: bytes, *, is_from_peer: bool) -> None:
-        """Update `misfit` for a sealed world."""
+    async def check(self, world: bytes, *, is_from_peer: bool, is_droppable: bool) -> None:
+        """Update `misfit` and `loss` for a sealed world."""
         self._reported_misfit = ""
-        await self.request(messages.Check(world, is_from_peer))
+        await self.request(messages.Check(world, is_from_peer, is_droppable))
         self.misfit = self._reported_misfit
 
     def kill(self) -> None:
@@ -227,6 +230,8 @@ class ScriptProcess:
                 self.fail(message)
             case messages.Misfit():
                 self._reported_misfit = message.reason
+            case Loss():
+                self.loss = message
             case messages.Mistake():
                 self.mistakes.setdefault(message.kind, message)
             case _:

@@ -12,7 +12,7 @@ from failover.hosting.script.phases import Life, Phase
 from failover.hosting.script.process import ScriptProcess
 from failover.rooms.own_server import Ability, ServerLink, Status
 from failover.util.trio_tools import ki_protected
-from failover.worlds import NO_WORLD, SavedWorld, WorldCodec, unseal_untrusted
+from failover.worlds import NO_WORLD, Loss, SavedWorld, WorldCodec, unseal_untrusted
 from failover.worlds.annotated.conversion import Mismatch
 
 CHECK_TIMEOUT_S = 60.0
@@ -77,10 +77,13 @@ class Readiness:
                 process.misfit = ""
                 return
             began = trio.current_time()
-            await process.check(world, is_from_peer=self.reads_as_peer(process, link))
+            is_from_peer = self.reads_as_peer(process, link)
+            await process.check(world, is_from_peer=is_from_peer, is_droppable=link.is_droppable)
             await trio.sleep((trio.current_time() - began) / CHECK_SHARE)
 
-    async def check_saved(self, process: ScriptProcess, saved: SavedWorld, *, may_predate_constants: bool) -> None:
+    async def check_saved(
+        self, process: ScriptProcess, saved: SavedWorld, *, may_predate_constants: bool
+    ) -> Loss | None:
         """See `OwnServer`. Opening raises the room's version, so an older world must pass the script's check."""
         sealed = self._codec.restore(saved).state
         self._remember_opened(sealed, is_from_peer=saved.is_from_peer)
@@ -91,21 +94,22 @@ class Readiness:
             if process.attached and not process.is_over:
                 if may_predate_constants:
                     # A world from before the edit has passed this check once, so one that fails it is a peer's.
-                    await process.check(sealed, is_from_peer=False)
+                    await process.check(sealed, is_from_peer=False, is_droppable=True)
                     if not process.misfit and not process.is_over:
                         self._remember_opened(sealed, is_from_peer=False)
-                        return
-                await process.check(sealed, is_from_peer=saved.is_from_peer)
+                        return process.loss
+                await process.check(sealed, is_from_peer=saved.is_from_peer, is_droppable=True)
                 if process.misfit:
                     raise WrongVersion(process.misfit)
                 if not process.is_over:
-                    return
+                    return process.loss
         if is_older:
             problem = self.failure or f"{self._command.name} has not done so in {CHECK_TIMEOUT_S:.0f} seconds"
             raise WrongVersion(
                 f"The server must convert the saved game from version {saved.version}, but {problem}. The saved "
                 "game is unchanged."
             )
+        return None
 
     def _remember_opened(self, sealed: bytes, *, is_from_peer: bool) -> None:
         with suppress(Mismatch):

@@ -37,7 +37,7 @@ from failover.rooms import InvalidMove, Player, Reply
 from failover.rooms.own_server import PROBLEM_SIZE_MAX, Ability, OwnServer, ServerLink, Status, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
-from failover.worlds import NO_WORLD, SavedWorld, WorldCodec
+from failover.worlds import NO_WORLD, Loss, SavedWorld, WorldCodec
 
 log = player_logger()
 
@@ -130,9 +130,9 @@ class Supervisor(OwnServer):
                 scope.cancel()
                 self._settle()
 
-    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
+    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> Loss | None:
         """See `OwnServer`."""
-        await self._readiness.check_saved(self._process, saved, may_predate_constants=may_predate_constants)
+        return await self._readiness.check_saved(self._process, saved, may_predate_constants=may_predate_constants)
 
     def is_from_peer(self) -> bool:
         """See `OwnServer`."""
@@ -254,7 +254,8 @@ class Supervisor(OwnServer):
         self._server.resume(period)
         world = self._role.link.world
         assert world is not None
-        self._process.send(messages.Start(world, self._readiness.reads_as_peer(self._process, self._role.link)))
+        is_from_peer = self._readiness.reads_as_peer(self._process, self._role.link)
+        self._process.send(messages.Start(world, is_from_peer, self._role.link.is_droppable))
 
     def _stop_server(self) -> None:
         server, self._server = self._server, None
@@ -308,6 +309,7 @@ class Supervisor(OwnServer):
         with trio.move_on_after(START_TIMEOUT_S) as waiting:
             await standby.wait_until_attached()
         self._codec.constants_digest = standby.constants_digest
+        self._codec.types_digest = standby.attached.types_digest if standby.attached else ""
         if waiting.cancelled_caught:
             log.warning("%s has not called failover.hosting.attach() yet", self._command.name)
 

@@ -86,15 +86,18 @@ def is_empty(storage: Storage) -> bool:
     return storage.snapshot_meta() is None and not storage.load().entries
 
 
-def archive_storage(source: Storage | Path, path: Path, entropy: Entropy) -> None:
+def archive_storage(source: Storage | Path, path: Path, entropy: Entropy, last_index: int | None = None) -> None:
     """Write an archive of a storage that no member is using, next to its file `path`. It counts as having play."""
     with closing(SqliteStorage(source) if isinstance(source, Path) else source) as storage:
         known = known_cluster(storage)
         if known is not None and not is_empty(storage):
-            write_archive(storage, next_path(path, known.generation, has_play=True), known.generation, entropy)
+            archive = next_path(path, known.generation, has_play=True)
+            write_archive(storage, archive, known.generation, entropy, last_index)
 
 
-def write_archive(source: Storage, path: Path, left: Generation, entropy: Entropy) -> None:
+def write_archive(
+    source: Storage, path: Path, left: Generation, entropy: Entropy, last_index: int | None = None
+) -> None:
     """Write an archive of the history in `source`, atomically and durably. Raises StorageFailed."""
     temporary = path.with_suffix(".new")
     try:
@@ -102,7 +105,7 @@ def write_archive(source: Storage, path: Path, left: Generation, entropy: Entrop
             Path(f"{temporary}{suffix}").unlink(missing_ok=True)
         # Without a computer id, the file may be copied until it is first opened.
         with closing(SqliteStorage(temporary, machine=lambda: None)) as target:
-            copy_detached(source, target, left, entropy)
+            copy_detached(source, target, left, entropy, last_index)
             target.set_note(NOTE_ARCHIVED_TERM, b"%d" % target.load().hard_state.term)
         retry_if_locked(partial(temporary.replace, path))
         sync_directory(path.parent)

@@ -51,13 +51,20 @@ from failover.state.state_machine import WitnessMachine
 from failover.storage.contract import Storage, Stored
 
 
-def copy_detached(source: Storage, target: Storage, generation: Generation, entropy: Entropy) -> None:
-    """Copy the history in `source`, which must not be empty, into the empty storage `target`."""
+def copy_detached(
+    source: Storage, target: Storage, generation: Generation, entropy: Entropy, last_index: int | None = None
+) -> None:
+    """Copy the history in `source`, which must not be empty, into the empty storage `target`.
+
+    The copy lacks any entries after `last_index`, unless the snapshot includes them.
+    """
     identity = source.identity()
     assert identity is not None
     stored = source.load()
     kept = takewhile(lambda entry: not _removes(entry, identity.member), stored.entries)
-    stored = replace(stored, entries=tuple(kept))
+    stored = replace(
+        stored, entries=tuple(each for each in kept if last_index is None or each.index <= last_index)
+    )
     keys = _Keys(generation)
     target.found(replace(identity, cluster=ClusterId(keys.derive(identity.cluster))), stored.hard_state)
     if stored.snapshot is not None:

@@ -88,6 +88,7 @@ class Proposer:
     Args:
         is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
         is_from_peer: `SavedWorld.is_from_peer` for the state with which this host starts.
+        droppable: See `Summary.droppable`.
         streamed: The streamed states that this member has received.
         stream: Shows a state to all players. It returns False instead if this member is about to close.
         on_command: Receives each command, with the working states before and after it.
@@ -102,6 +103,7 @@ class Proposer:
         *,
         is_resuming: bool,
         is_from_peer: bool,
+        droppable: str,
         streamed: StreamedStates,
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
@@ -113,6 +115,7 @@ class Proposer:
         self._ticker = Ticker(schema)
         self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume
         self._is_from_peer = is_from_peer
+        self._droppable = droppable
         self.deadline = math.inf
         """The cluster time at which `advance` is due."""
         self.rescheduled = Signal()
@@ -306,7 +309,8 @@ class Proposer:
         self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = _without_idle_offset(migrated(self.schema, start, is_from_peer=self._is_from_peer))
+            room = migrated(self.schema, start, is_from_peer=self._is_from_peer, droppable=self._droppable)
+            room = _without_idle_offset(room)
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from failover import WrongVersion
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.rules.migration import check_contents, check_readable
+from failover.rooms.rules.migration import check_contents, check_readable, describe_drops
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Schema
 from failover.worlds import FORMS_MAX
@@ -26,11 +27,14 @@ class FitCheck:
         """Raise WrongVersion if the state was written by rules that differ too much."""
         previous = self._accepted
         self._accepted = None  # after a failure, the next check starts afresh
+        dropped = []
         if previous is None or _rules_of(previous) != _rules_of(room):
             self._known_forms.clear()
-            check_readable(self._schema, room, is_from_peer=True)
+            dropped = check_readable(self._schema, room, is_from_peer=True)
         elif not room.is_legacy and (self._state_is_due(previous, room) or self._lobby_is_due(previous, room)):
-            check_contents(self._schema, room, is_from_peer=True)
+            dropped = check_contents(self._schema, room, is_from_peer=True)
+        if dropped:
+            raise WrongVersion(describe_drops(dropped))
         self._accepted = room
 
     def _lobby_is_due(self, previous: RoomState, room: RoomState) -> bool:

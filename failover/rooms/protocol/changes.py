@@ -18,7 +18,13 @@ from failover import MalformedBytes
 from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
 from failover.rooms.protocol.state import DEFAULTS, ROOM, WORLD_FIELDS, RoomState
-from failover.rooms.protocol.versions import ENDED_VERSION, FIELDS_VERSION, NEWEST_VERSION, PROTOCOL_VERSION
+from failover.rooms.protocol.versions import (
+    ENDED_VERSION,
+    EXTENDED_VERSION,
+    FIELDS_VERSION,
+    NEWEST_VERSION,
+    PROTOCOL_VERSION,
+)
 from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
@@ -95,6 +101,8 @@ def encode_room(
         # Some member has an older library, and may never return, so play cannot wait for it. It can replicate this
         # room, but must not show or host it. Every release refuses both for a newer version of the game.
         fields |= {"version": needed, "game_version": room.version}
+    if room.is_extended:
+        fields |= {"version": EXTENDED_VERSION, "game_version": room.version}
     if room.ending:
         fields |= {"version": ENDED_VERSION, "game_version": room.version}
     if agreed < FIELDS_VERSION:
@@ -111,7 +119,7 @@ def decode_room_untrusted(encoded: bytes, converter: RoomConverter | Converter =
             fields = DEFAULTS | stored
         case _:
             raise MalformedBytes("a room is malformed")
-    if fields.get("version") in (*range(FIELDS_VERSION, NEWEST_VERSION + 1), ENDED_VERSION):
+    if fields.get("version") in (*range(FIELDS_VERSION, NEWEST_VERSION + 1), EXTENDED_VERSION, ENDED_VERSION):
         fields["version"] = fields.get("game_version")
     room: RoomState = converter.load({name: value for name, value in fields.items() if name in DEFAULTS})
     return room

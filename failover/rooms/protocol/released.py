@@ -82,6 +82,8 @@ FIELDS = (
     Field("ending", "0.7.0", Carrier.EXTRAS, OlderHost.REFUSES, OlderHost.REFUSES),
     # Under an older host, every screen becomes an owner, and stays one.
     Field("unapproved", "0.8.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
+    # A room that has this is encoded with `EXTENDED_VERSION`, so 0.7.0 refuses it too.
+    Field("is_extended", "0.8.0", Carrier.EXTRAS, OlderHost.REFUSES, OlderHost.REFUSES),
 )
 """The extras are encoded in this order, so add new rows at the end."""
 

@@ -182,6 +182,8 @@ class RoomState:
 
     The value is False once an owner has declined. The screens in a room from an earlier release are all approved.
     """
+    is_extended: bool = False
+    """Whether the annotated types have gained a field under this `version`, so that copies without it exist."""
 
     @property
     def stage(self) -> int:

@@ -24,6 +24,8 @@ NEWEST_VERSION = FIELDS_VERSION
 """Every member announces this, whatever its game needs, so a game that stops needing it can open its rooms."""
 ENDED_VERSION = 65_535
 """Replaces `Game.version` in the encoding of an ended game, which failover 0.6.0 would otherwise keep serving."""
+EXTENDED_VERSION = 65_534
+"""Does the same if `RoomState.is_extended`. A host with failover 0.7.0 drops the fields that its types lack."""
 OWN_SERVER_SUFFIX = "+hosting"
 """Ends the id of a game with its own server. The rules of a room with the same id must not run on its saves."""
 

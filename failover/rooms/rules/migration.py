@@ -1,10 +1,15 @@
-"""Carries a room's state and lobby over to the rules that this program has, after they were edited or updated."""
+"""Carries a room's state and lobby over to the rules that this program has, after they were edited or updated.
+
+Only the host rewrites the state, and it always starts with `migrated`. So that is the one place that must keep an
+outdated copy of the game from dropping values. The other checks tell its player sooner.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
+from hashlib import blake2b
 from typing import Any, NamedTuple
 
 from failover import WrongVersion
@@ -12,9 +17,10 @@ from failover.logs import player_logger
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.saved_calls import SavedCalls
-from failover.rooms.rules.saved_types import saved_lobby_layout
+from failover.rooms.rules.saved_types import recorded_layout, saved_lobby_layout
 from failover.rooms.rules.schema import Schema
 from failover.worlds import (
+    Loss,
     OnDrop,
     OpaqueCodec,
     StaticCache,
@@ -22,10 +28,13 @@ from failover.worlds import (
     World,
     using_clock,
 )
-from failover.worlds.annotated.conversion import Converter, Mismatch, decode_untrusted
+from failover.worlds.annotated.conversion import Converter, Mismatch, decode_untrusted, encode
+from failover.worlds.annotated.layouts import added_fields, describe_rename
 from failover.worlds.failures import describe, is_interruption
 
 log = player_logger()
+
+DROPS_SHOWN_MAX = 3
 
 
 class _Part(NamedTuple):
@@ -51,7 +60,7 @@ def _parts(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> It
             "state",
             "migrate",
             room.game,
-            room.shape == schema.codec.shape,
+            schema.codec.is_native(saved_world(room)),
             partial(schema.load_world, is_from_peer=is_from_peer),
             convert_state,
             schema.store,
@@ -78,11 +87,12 @@ def _run_migrate(method: Callable[[Any, int], Any], version: int, data: Any) -> 
     return data if returned is None else returned
 
 
-def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> RoomState:
+def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False, droppable: str = "") -> RoomState:
     """Return the room with a state that fits these rules. Only the host calls this, because it runs `migrate`.
 
     Args:
         is_from_peer: See `SavedWorld.is_from_peer`.
+        droppable: The `state_digest` of a state from which values may be dropped without a higher version.
 
     Raises:
         WrongVersion: The state does not fit, or is from a newer version.
@@ -91,14 +101,20 @@ def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> 
     parts = list(_parts(schema, room, is_from_peer=is_from_peer))
     calls = _calls(schema, room)
     is_current = (room.version, room.shape, room.types) == (game.version, schema.codec.shape, calls.new_types())
-    if is_current and all(part.is_current for part in parts):
+    if is_current and all(part.is_current for part in parts) and not calls.dropped():
         if saved_world(room).has_adapters() or saved_world(room).needs_python_315():
             # The shape does not cover an adapter's code, and a host that cannot load would reject every move.
             load_for_player(schema, room)
         return room
-    check_readable(schema, room, allows_older=room.version < game.version, is_from_peer=is_from_peer)
+    is_older = room.version < game.version
+    lost = check_readable(schema, room, allows_older=is_older, is_from_peer=is_from_peer) + calls.dropped()
+    if lost and not is_older and state_digest(room) != droppable:
+        raise WrongVersion(describe_drops(lost))
+    added = added_fields(recorded_layout(room, "state"), schema.codec.layout) + _added_to_lobby(schema, room)
+    is_extended = not is_older and (room.is_extended or bool(added))
     updated = calls.converted()
     updated = replace(updated, version=game.version, shape=schema.codec.shape, revision=room.revision + 1)
+    updated = replace(updated, is_extended=is_extended)
     dropped: list[str] = []
     for part in parts:
         try:
@@ -122,10 +138,66 @@ def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False) -> 
     return updated
 
 
+def find_loss(schema: Schema, room: RoomState, *, is_from_peer: bool) -> Loss:
+    """Return what `migrated` would lose of a saved room. Raises WrongVersion if the room does not fit."""
+    dropped = check_readable(schema, room, allows_older=True, is_from_peer=is_from_peer)
+    if room.is_legacy:  # its moves have just been replayed with these types
+        return Loss()
+    parts = list(_parts(schema, room))
+    rename = ""
+    for part in parts:
+        if room.version == schema.game.version and not part.is_current and not rename:
+            gone = [each for each in dropped if each.startswith("lobby") == (part.name == "lobby")]
+            if part.name == "state":
+                problem = schema.codec.find_rename(saved_world(room), gone)
+            else:
+                problem = describe_rename(gone, _added_to_lobby(schema, room))
+            rename = problem and str(_misfit(schema, room, part, problem))
+    is_migrating = any(_needs_migrate(schema, room, part) for part in parts)
+    return Loss(dropped + _calls(schema, room).dropped(), rename, is_migrating)
+
+
+def _added_to_lobby(schema: Schema, room: RoomState) -> list[str]:
+    if schema.lobby is None:
+        return []
+    return added_fields(recorded_layout(room, "lobby"), schema.lobby.layout)
+
+
+def dropped_by_host(before: RoomState, after: RoomState) -> list[str]:
+    """Return the fields that a running room has lost. Only a host with failover 0.7.0 drops them."""
+    dropped = []
+    for name, old, new in (("state", before.game, after.game), ("lobby", before.lobby, after.lobby)):
+        if layout := recorded_layout(before, name):
+            for path in added_fields(recorded_layout(after, name), layout):
+                key = encode(path.rpartition(".")[2])
+                if key in old and key not in new:
+                    dropped.append(path)
+    return dropped if (before.version, before.match) == (after.version, after.match) else []
+
+
+def state_digest(room: RoomState) -> str:
+    """Identify the values that the game's types describe."""
+    timers = [(each.name, each.arguments) for each in room.timers]
+    return blake2b(encode([room.game, room.lobby, timers]), digest_size=16).hexdigest()
+
+
+def describe_drops(paths: Sequence[str]) -> str:
+    """Return the error for a player whose copy of the game cannot hold these values."""
+    shown = ", ".join(paths[:DROPS_SHOWN_MAX])
+    if len(paths) > DROPS_SHOWN_MAX:
+        shown += f" and {len(paths) - DROPS_SHOWN_MAX} more"
+    return (
+        f"The players' copies of the game differ: this computer's has no place for {shown}. Install the same "
+        "release of the game as the other players, and join again."
+    )
+
+
 def check_readable(
     schema: Schema, room: RoomState, *, allows_older: bool = False, is_from_peer: bool = False
-) -> None:
+) -> list[str]:
     """Raise WrongVersion unless these rules can use the room's state, without running any of them.
+
+    Returns the paths of the values in the state and the lobby that loading drops.
 
     Args:
         allows_older: Whether the state may be from an older version, because it is about to be migrated.
@@ -139,7 +211,7 @@ def check_readable(
     if 0 < room.version < version and not allows_older:
         raise WrongVersion(f"{versions} The other players must update the game.")
     _check_server_kind(schema, room)
-    check_contents(schema, room, allows_older=allows_older, is_from_peer=is_from_peer)
+    dropped = check_contents(schema, room, allows_older=allows_older, is_from_peer=is_from_peer)
     try:
         _calls(schema, room).check()
     except Mismatch as error:
@@ -149,22 +221,25 @@ def check_readable(
             f"A running timer does not fit version {version} of the game: {error}. Keep the earlier type of that "
             "parameter, or open the room once with the rules that it was played with. The saved game is unchanged."
         ) from None
+    return dropped
 
 
 def check_contents(
     schema: Schema, room: RoomState, *, allows_older: bool = False, is_from_peer: bool = False
-) -> None:
+) -> list[str]:
     """Check only the state and the lobby, which are what a player reads. See `check_readable`."""
+    dropped: list[str] = []
     for part in _parts(schema, room, is_from_peer=is_from_peer):
         if not part.is_current and not _needs_migrate(schema, room, part):
             if part.name == "state":
                 _check_pygame(room)
             try:
-                part.load(room)
+                part.load(room, on_drop=dropped.append)
             except Mismatch as error:
                 if not allows_older:
                     raise _differs_from_host(error) from None
                 raise _misfit(schema, room, part, error) from None
+    return dropped
 
 
 def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None = None) -> World:

@@ -12,6 +12,7 @@ from failover.rooms.protocol.answers import GuestAnswer, Outcome, parse_guest_an
 from failover.rooms.protocol.state import Guest, RoomState, Timer
 from failover.rooms.rules.saved_types import SavedTypes, saved_types
 from failover.rooms.rules.schema import Schema
+from failover.worlds import OnDrop
 from failover.worlds.annotated.conversion import Converter, Mismatch, Plain, decode_untrusted, encode
 from failover.worlds.annotated.layout_search import Undo, find_undo, undone
 from failover.worlds.annotated.layouts import Layout
@@ -38,6 +39,15 @@ class SavedCalls:
         for timer in self._room.timers:
             self._timer(timer, self._trusts_positions)
 
+    def dropped(self) -> list[str]:
+        """Return the running timers that these rules cannot fire, and the arguments that they cannot hold."""
+        paths: list[str] = []
+        for timer in self._room.timers:
+            converted = self._timer(timer, self._trusts_positions, paths.append)
+            if converted is None:
+                paths.append(f"the timer {timer.name}")
+        return list(dict.fromkeys(paths))
+
     def converted(self) -> RoomState:
         """Return the room with these values in their new types, and with a record of all its types."""
         room = self._room
@@ -51,7 +61,9 @@ class SavedCalls:
             if converted is not None:
                 timers.append(converted)
             else:
-                log.warning("canceled the timer %s, because its method has other parameters", timer.name)
+                log.warning(
+                    "canceled the timer %s, because its method is gone or has other parameters", timer.name
+                )
         guests = {key: self._guest(each) for key, each in room.guests.items()}
         return replace(room, timers=tuple(timers), guests=guests, types=self.new_types())
 
@@ -73,21 +85,23 @@ class SavedCalls:
         layouts["state"] = schema.codec.layout
         return SavedTypes(schema.game.version, stale_events, layouts).dump()
 
-    def _timer(self, timer: Timer, trusts_positions: bool) -> Timer | None:
-        """Return the timer with converted arguments, or None if its method no longer accepts them."""
+    def _timer(self, timer: Timer, trusts_positions: bool, on_drop: OnDrop = lambda path: None) -> Timer | None:
+        """Return the timer with converted arguments, or None if the rules have no method that accepts them."""
         method = self._schema.methods["timer"].get(timer.name)
         if method is None:
-            return timer
+            return None
         arguments = decode_untrusted(timer.arguments)
-        shifted = [name for name, each in method.arguments.items() if self._may_have_shifted(each)]
+        edited = [name for name, each in method.arguments.items() if self._may_have_changed(each)]
         try:
-            for name in filter(arguments.__contains__, shifted):
-                arguments[name] = self._convert(method.arguments[name], arguments[name], trusts_positions)
+            for name in filter(arguments.__contains__, edited):
+                converter = method.arguments[name]
+                arguments[name] = self._convert(converter, arguments[name], trusts_positions, on_drop)
         except Ambiguous:
             raise
         except Mismatch:
             return None
-        return replace(timer, arguments=encode(arguments))
+        timer = replace(timer, arguments=encode(arguments))
+        return None if self._schema.timer_arguments(timer) is None else timer
 
     def _guest(self, guest: Guest) -> Guest:
         if not guest.reply:
@@ -102,9 +116,15 @@ class SavedCalls:
             answer = GuestAnswer(name, Outcome(value=value))
         return replace(guest, reply=answer.encode())
 
-    def _convert(self, converter: Converter, plain: Plain, trusts_positions: bool) -> Plain:
-        value = converter.restore(plain, self._layout(converter), trusts_positions=trusts_positions)
+    def _convert(
+        self, converter: Converter, plain: Plain, trusts_positions: bool, on_drop: OnDrop = lambda path: None
+    ) -> Plain:
+        value = converter.restore(plain, self._layout(converter), on_drop, trusts_positions=trusts_positions)
         return converter.dump(value)
+
+    def _may_have_changed(self, converter: Converter) -> bool:
+        layout = self._layout(converter)
+        return self._may_have_shifted(converter) if layout is None else layout.digest != converter.shape
 
     def _may_have_shifted(self, converter: Converter) -> bool:
         layout = self._layout(converter)

@@ -28,6 +28,7 @@ from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX,
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.session.departure import leave
+from failover.rooms.session.edits import Resumption, types_digest
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.save_slot import SaveSlot
@@ -45,6 +46,7 @@ class Opened(NamedTuple):
     was_saved: bool
     ticket: str | None
     """The ticket that the player has typed, or that the code has been exchanged for."""
+    resumption: Resumption | None = None
 
 
 class Arrival:
@@ -241,7 +243,10 @@ class Arrival:
         try:
             if summary.is_damaged or salvage.is_emptied(self._options.runtime.storage_at(path)):
                 raise StorageCorrupt(f"{path} has lost its contents")
-            await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
+            resumption = await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
+            if resumption is not None:
+                summary = resumption.accept(path, summary)
+            self._link.droppable = summary.droppable
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(
@@ -258,19 +263,25 @@ class Arrival:
         self._link.former_key = bytes.fromhex(summary.former_key)
         self._link.connectivity.set_ending(summary.ending)
         # The typed code is not recorded, because its game may yet turn this key away.
-        return Opened(member, self._new_slot(member, path, summary, ticket), was_saved=True, ticket=ticket)
+        slot = self._new_slot(member, path, summary, ticket)
+        return Opened(member, slot, was_saved=True, ticket=ticket, resumption=resumption)
 
     async def _check_saved(
         self, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
-    ) -> None:
-        world = check_saved(self._options.schema, path, ticket, storage)
-        if world is not None:
-            summary = saved.read_summary(path)
+    ) -> Resumption | None:
+        checked = check_saved(self._options.schema, path, ticket, storage)
+        if checked is None:
+            return None
+        summary = saved.read_summary(path)
+        loss = None
+        if checked.world is not None:
             may_predate = summary is not None and summary.may_predate_constants
-            await self._options.extension.check_saved(world, may_predate_constants=may_predate)
+            loss = await self._options.extension.check_saved(checked.world, may_predate_constants=may_predate)
+        return Resumption(self._options, summary, checked.room, loss or checked.loss)
 
     def _new_slot(self, member: Member[RoomView], path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = replace(summary, private_key=MemberInternals(member).private_key.hex())
+        summary = replace(summary, types=types_digest(self._options.schema) or summary.types)
         summary = summary.with_keys(codes.key_of(ticket or ""))
         return SaveSlot(path, summary, self._link, self._options)
 

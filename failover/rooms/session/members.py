@@ -80,6 +80,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         live,
         is_resuming=is_resuming,
         is_from_peer=is_from_peer,
+        droppable=link.droppable,
         streamed=link.streamed,
         stream=stream,
         on_command=runtime.on_command,

@@ -17,7 +17,7 @@ from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session.log_filter import filtering_disk_callbacks
 from failover.rooms.session.runtime import Runtime
-from failover.worlds import SavedWorld
+from failover.worlds import Loss, SavedWorld
 
 DIGEST_EVERY = 16
 BLOCKED_MAX_S = 30.0
@@ -39,8 +39,12 @@ class Extension:
         """Return a block that surrounds the whole session."""
         return nullcontext()
 
-    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
-        """Raise WrongVersion if the server could not load the world of a saved room that is about to open."""
+    async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> Loss | None:
+        """Raise WrongVersion if the server could not load the world of a saved room that is about to open.
+
+        Returns what the server would lose of it, if the room's own codec cannot tell.
+        """
+        return None
 
     def is_from_peer(self) -> bool:
         """Return `SavedWorld.is_from_peer` for the current world, once the player has entered the room."""

@@ -104,6 +104,14 @@ class SaveSlot:
         else:
             self.delete()
 
+    def keep_earlier(self, options: RoomOptions, last_index: int) -> None:
+        """Archive the room as it was after a log entry, once its member is closed."""
+        source = options.runtime.storage_at(self.path)
+        try:
+            saved.keep_earlier(source, self.path, self.summary, options.surroundings.entropy, last_index)
+        except FailoverError as error:
+            options.runtime.log_problem(logging.ERROR, f"cannot keep the earlier game: {error}")
+
     def delete(self) -> None:
         """Delete the room, once its member is closed."""
         saved.delete(self.path)

@@ -4,27 +4,38 @@ from __future__ import annotations
 
 import shutil
 from pathlib import Path
+from typing import NamedTuple
 
 from failover import Storage, StorageFailed, WrongVersion
 from failover.logs import player_logger
 from failover.node.recovery.replay import replay_storage
 from failover.rooms import saved
 from failover.rooms.machine import RoomMachine
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import CHANGES_VERSION
-from failover.rooms.rules.migration import check_readable
+from failover.rooms.rules.migration import find_loss
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Schema
-from failover.worlds import SavedWorld
+from failover.worlds import Loss, SavedWorld
 
 log = player_logger()
 
 
+class Checked(NamedTuple):
+    """A saved room's state."""
+
+    room: RoomState
+    world: SavedWorld | None
+    """None before the first match."""
+    loss: Loss
+
+
 def check_saved(
     schema: Schema, path: Path, ticket: str | None = None, storage: Storage | Path | None = None
-) -> SavedWorld | None:
-    """Raise WrongVersion if the rules cannot continue a saved room, and otherwise return its world, if it has one.
+) -> Checked | None:
+    """Raise WrongVersion if the rules cannot continue a saved room, and otherwise return its state.
 
-    A room that the ticket is not for passes.
+    Returns None if the room is empty, or if the ticket is not for it.
     """
     machine = RoomMachine(schema, on_bug=lambda name, error: None)
     machine.oldest_version = 1
@@ -43,10 +54,11 @@ def check_saved(
         if machine.legacy.missing:
             raise _unplayable(f"the rules no longer have {machine.legacy.missing}")
     is_from_peer = saved.was_played_with(path, schema.codec.constants_digest, machine.room.version)
-    check_readable(schema, machine.room, allows_older=True, is_from_peer=is_from_peer)
+    loss = find_loss(schema, machine.room, is_from_peer=is_from_peer)
     if is_replayed:
         _back_up(path, machine.legacy.rejections)
-    return saved_world(machine.room, is_from_peer=is_from_peer) if machine.room.match else None
+    world = saved_world(machine.room, is_from_peer=is_from_peer) if machine.room.match else None
+    return Checked(machine.room, world, loss)
 
 
 def _unplayable(problem: str) -> WrongVersion:

@@ -26,6 +26,7 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.session import departure, log_filter
 from failover.rooms.session.arrival import Arrival
+from failover.rooms.session.edits import Resumption
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.runtime import Runtime
@@ -133,6 +134,7 @@ class Session:
         self._seatless = tuple(seatless)
         self._way_back: WayBack
         self._was_saved = False
+        self._resumption: Resumption | None = None
         self._may_leave = True
         self._has_ended = trio.Event()
 
@@ -163,6 +165,9 @@ class Session:
             return bool(has_outcome) and not self._way_back.is_undecided
 
         await link.notifier.wait_until(is_settled)
+        if self._resumption is not None and not self.has_no_seat:
+            latest = link.publisher.latest
+            self._resumption.check(latest.room if latest else None)
 
     async def wait_for_invitations(self) -> None:
         """Wait briefly for the code and the guests' URL, because programs show them right after opening."""
@@ -227,6 +232,7 @@ class Session:
             raise
         self.slot = opened.slot
         self._was_saved = opened.was_saved
+        self._resumption = opened.resumption
         self._way_back = WayBack(self._options, self.link, opened)
         self.state = SessionState.JOINED
         if self._seatless and not opened.was_saved:
@@ -326,6 +332,8 @@ class Session:
                     self.slot.hide()
                 self._way_back.record_outcome()
                 self.slot.update()
+                if self.link.intact_index is not None:
+                    self.slot.keep_earlier(self._options, self.link.intact_index)
 
 
 def _new_gateway(options: RoomOptions) -> GatewayServer | None:

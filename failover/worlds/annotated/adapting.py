@@ -59,7 +59,10 @@ class Adapter:
                 if not isinstance(data, list | tuple | deque | set | frozenset):
                     raise wrong(f"a {shape.label}", data)
                 items = [self.adapt(shape.items[0], each, f"{path}[{at}]", depth) for at, each in enumerate(data)]
-                return hashed(shape.cls, items)
+                container = hashed(shape.cls, items)
+                if len(container) < len(items):
+                    self.dropped.setdefault((shape.cls, id(shape)), f"the repeated items of {path}")
+                return container
             case "tuple":
                 return self._tuple(shape, data, path, depth)
             case "dict":
@@ -141,6 +144,7 @@ class Adapter:
             adapted = [keys.adapt(shape.items[0], key, path, depth) for key in data]
         except Mismatch as error:
             raise type(error)(f"has a key that {error.problem}") from None
+        self.dropped = keys.dropped | self.dropped
         items = [self.adapt(shape.items[1], each, f"{path}[{key!r:.40}]", depth) for key, each in data.items()]
         result = hashed(dict, zip(adapted, items, strict=True))
         if len(result) != len(data):

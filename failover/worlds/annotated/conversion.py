@@ -147,7 +147,8 @@ class Converter:
         trusts_positions: bool = False,
     ) -> Any:
         """Build a new value from data that was stored under `layout`, which is None if unknown. See `adapt`."""
-        if not self._has_positions(layout) or (layout is None and trusts_positions):
+        can_load = not self._has_positions(layout) or (layout is None and trusts_positions)
+        if can_load and not self._may_merge_items(layout):
             with suppress(Mismatch):
                 return self.load(data)
         return self.adapt(self.thaw(data, layout), on_drop, trusts_positions=trusts_positions)
@@ -182,6 +183,10 @@ class Converter:
         problem = f"{error.problem}, which is a subclass; the annotation must name it exactly, or in a union"
         return IsSubclass(problem, error.path, is_about_objects=True)
 
+    def _may_merge_items(self, saved: Layout | None) -> bool:
+        """Return whether a saved list may have become a set, whose repeated items `load` would not report."""
+        return saved is not None and _count_sets(saved) != _count_sets(self.layout)
+
     def _has_positions(self, saved: Layout | None) -> bool:
         return self.layout.has_positions or (saved is not None and saved.has_positions)
 
@@ -210,6 +215,10 @@ def _may_not_load(shape: Shape) -> bool:
     elif shape.kind == "tuple" and shape.names and tuple not in shape.cls.__bases__:
         return True  # a subclass of a named tuple can have another constructor
     return _uncounted_depth(shape) > _UNCOUNTED_DEPTH_MAX
+
+
+def _count_sets(layout: Layout) -> int:
+    return sum(item.kind == "set" for part in layout.parts for item in part.items) + (layout.kind == "set")
 
 
 def _uncounted_depth(shape: Shape) -> int:

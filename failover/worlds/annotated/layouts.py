@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import enum
 import hashlib
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -15,6 +16,7 @@ from typing import Any, NamedTuple
 from failover.worlds.annotated.shapes import ATOMS, Shape
 
 _BUILTINS = {None, *(each.__name__ for each in (*ATOMS, str, list, tuple, set, dict))}
+_RECORDS = ("dataclass", "typeddict", "tuple")
 
 
 class Row(NamedTuple):
@@ -110,6 +112,27 @@ def from_rows(rows: list[Row]) -> Layout:
     for row, layout in zip(rows, layouts, strict=True):
         layout.items = [layouts[number] for number in row.items]
     return layouts[0]
+
+
+def added_fields(earlier: Layout | None, later: Layout) -> list[str]:
+    """Return the fields that the types have gained, as `Class.field`. A renamed class gains only new names."""
+    if earlier is None:
+        return []
+    before = [each for each in earlier.parts if each.kind in _RECORDS]
+    added = []
+    for part in later.parts:
+        if part.kind in _RECORDS:
+            namesakes = [each for each in before if each.name == part.name] or before
+            known = {name for each in namesakes for name in each.names}
+            added += [f"{part.name}.{name}" for name in part.names if name not in known]
+    return added
+
+
+def describe_rename(gone: Sequence[str], added: Sequence[str]) -> str:
+    """Return why a field may have been renamed, or "" unless one is gone and another is new."""
+    if not gone or not added:
+        return ""
+    return f"{gone[0]} is gone and {added[0]} is new, so a rename would lose the value"
 
 
 def _describe(detail: Any) -> str:

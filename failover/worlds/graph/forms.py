@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import dataclasses
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
 from typing import Any
 
+from failover.worlds.annotated.layouts import describe_rename
 from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes
@@ -46,6 +48,8 @@ class Form:
     """The attributes that the class has gained, and that have no default."""
     rebuilt_names: dict[str, str] = field(default_factory=dict)
     """For each attribute that is rebuilt, the one among `names` that holds it, if any."""
+    discarded: dict[int, str] = field(default_factory=dict)
+    """The stored attributes that are transient here, by position. If the writer agrees, their values are None."""
     is_verbatim: bool = False
     """Whether the row's values need no `arrange`."""
     convert: Callable[[dict[str, Any]], None] | None = None
@@ -56,6 +60,23 @@ class Form:
         if position >= len(self.stored):
             return not self.kind.tuple_fields
         return self.stored[position] in self.kind.tuple_fields and self.stored[position] not in self.defaults
+
+    def find_rename(self) -> str:
+        """See `WorldCodec.find_rename`. Only a dataclass declares its attributes completely enough for this."""
+        cls = self.kind.cls
+        if not dataclasses.is_dataclass(cls):
+            return ""
+        fields = dataclasses.fields(cls)
+        known = {each.name for each in fields}.union(
+            *(vars(base).get("__static_attributes__", ()) for base in cls.__mro__)
+        )
+        gone = [name for name in self.stored if name not in known and not classes.has_default(cls, name)]
+        added = [each.name for each in fields if each.init and each.name not in self.stored]
+
+        def described(names: list[str]) -> list[str]:
+            return [f"{cls.__name__}.{name}" for name in names if not self.kind.is_transient(name)]
+
+        return describe_rename(described(gone), described(added))
 
     def arrange(self, values: list[Any]) -> list[Any]:
         """Turn the values of a row into those of `names`, followed by the codec's items."""
@@ -101,6 +122,7 @@ def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None =
     elif sprites.is_plain_ordered_group(kind, stored):
         form.convert = sprites.convert_order
     form.names = tuple(name for name in names if name not in kind.tuple_fields)
+    form.discarded = {at: name for at, name in enumerate(form.stored) if kind.is_transient(name)}
     form.is_verbatim = form.names == form.stored and not form.defaults
     for entry in kind.rebuilds:
         for name in kind.spellings(entry.name):

@@ -54,6 +54,8 @@ class Loaded(NamedTuple):
     """The static section, if there is one. `unfinished` and `objects` cover only the rest."""
     weights: RowWeights | None = None
     """None if the objects are this program's own."""
+    dropped: frozenset[str] = frozenset()
+    """The attributes, as `Class.name`, that had values, but are transient in this program."""
 
     @property
     def sections(self) -> list[Loaded]:
@@ -125,6 +127,7 @@ class _Reader:
         self._unfinished: list[tuple[int, Form]] = []
         self._shared_rows: dict[int, int] = {}
         """The row of each object that has a number."""
+        self._dropped: set[str] = set()
 
     def read(self, tables: Tables, finish: Callable[[Loaded], None] | None, resolver: Resolver | None) -> Loaded:
         if not tables.values or tables.values.count(LINK) != len(tables.links):
@@ -157,7 +160,9 @@ class _Reader:
         state, variables = _split(root) if tables.has_variables else (root, {})
         numbering = Numbering(codes, numbers, static.numbering if static else None)
         weights = RowWeights(self._nodes, self._contents)
-        loaded = Loaded(state, numbering, unfinished, objects, variables, static, weights)
+        loaded = Loaded(
+            state, numbering, unfinished, objects, variables, static, weights, frozenset(self._dropped)
+        )
         if finish is not None and unfinished:
             finish(loaded)
             self._deadline.restart()
@@ -265,4 +270,7 @@ class _Reader:
                     values[at] = objects[row]
                     node.targets[at] = row
             if not node.form.is_verbatim:
+                for at, name in node.form.discarded.items():
+                    if values[at] is not None:
+                        self._dropped.add(f"{node.form.kind.cls.__name__}.{name}")
                 node.values = node.form.arrange(values)

@@ -60,10 +60,11 @@ class Rules(Game[Tally]):
 class Extended:
     total: int
     history: list[int] = field(default_factory=list)
+    note: str = ""
 
 
 class Edited(Game[Extended]):
-    """The move is renamed and changed, the timer has a new parameter, and the state has other fields."""
+    """The move is renamed and changed, the timer has a new parameter, and the state has a new field."""
 
     id, min_players, setup = Rules.id, 1, Rules.setup
 
@@ -114,11 +115,10 @@ async def reopen(party, game, laptop, name="Ada", **options):
 
 
 @pytest.mark.parametrize("moves", [3, 50], ids=["log", "snapshot"])
-async def test_editing_the_rules_does_not_change_what_has_happened(party, moves, caplog):
+async def test_editing_the_rules_does_not_change_what_has_happened(party, moves):
     (ada,) = await play(party, moves=moves, settings=OFTEN)
     ada = await reopen(party, Edited, ada, settings=OFTEN)
     assert ada.room.view == Extended(moves, [])
-    assert "dropped state.note from the room" in caplog.text
     await ada.room.send(Edited.increase)
     await trio.sleep(BONUS_AFTER_S + 1)
     await ada.until(lambda room: room.view == Extended(moves + 510, [moves]))

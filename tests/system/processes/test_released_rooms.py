@@ -37,7 +37,7 @@ def carried(field, encoded):
 def treatment(field, encoded, result):
     before = carried(field, encoded)
     assert before is not None, f"give {field.name} a value in with_later_fields"
-    if result.get("refusal") in (MUST_UPDATE, MUST_UPDATE.replace("65004", "65535")):
+    if result.get("refusal") in (MUST_UPDATE.replace("65004", each) for each in ("65004", "65534", "65535")):
         return OlderHost.REFUSES
     after = carried(field, bytes.fromhex(result["room"]))
     if after is None:
@@ -56,13 +56,17 @@ def test_a_released_host_treats_each_field_as_the_table_states(released, column,
     ordinary = encode_room(room)
     locked = encode_room(room, needed=FIELDS_VERSION)
     ended = encode_room(replace(room, ending="Ada wins."))
-    command = [sys.executable, "-m", released_host.__name__, ordinary.hex(), locked.hex(), ended.hex()]
-    hosted, refused, refused_end = json.loads(subprocess.check_output(command, cwd=released))
+    extended = encode_room(replace(room, is_extended=True))
+    rooms = [each.hex() for each in (ordinary, locked, ended, extended)]
+    command = [sys.executable, "-m", released_host.__name__, *rooms]
+    hosted, refused, refused_end, refused_extension = json.loads(subprocess.check_output(command, cwd=released))
     for field in FIELDS:
         if field.name == "game_version":
             assert treatment(field, locked, refused) is getattr(field, column)
         elif field.name == "ending":
             assert treatment(field, ended, refused_end) is getattr(field, column)
+        elif field.name == "is_extended":
+            assert treatment(field, extended, refused_extension) is getattr(field, column)
         else:
             assert treatment(field, ordinary, hosted) is getattr(field, column), field
 
