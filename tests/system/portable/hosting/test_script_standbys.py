@@ -154,3 +154,35 @@ def test_installing_the_missing_package_clears_the_notice(game, tmp_path):
     ada.expect("prompt: Ben's computer cannot take over .* No module named 'physics'")
     (packages / "physics.py").touch()
     wait_for(lambda: outlook(ada) == (True, "Ben", None))
+
+
+WITH_GOLD = """
+class Purse:
+    gold = 0
+
+host = attach(state_types=[Purse])
+world, purse = host.load() or [[], Purse()]
+purse.gold += 1
+save = host.save
+host.save = lambda words: save([words, purse])
+"""
+WITHOUT_GOLD = "from failover.rooms import transient\n" + WITH_GOLD.replace(
+    "[Purse]", '[Purse, transient(Purse, "gold")]'
+).replace("    gold = 0", "    gold = 0\n    color = None")
+
+
+def test_a_script_that_would_drop_an_attribute_does_so_only_as_an_edit(game, tmp_path, rooms_folder):
+    current = write_script(tmp_path / "current", WITH_GOLD, SERVE)
+    outdated = write_script(tmp_path / "outdated", WITHOUT_GOLD, SERVE)
+    ada = game.start("Ada", server=current)
+    ada.ask("first")
+    ben = game.start("Ben", server=outdated)
+    ben.expect("prompt: Ben's computer cannot take over .* the copies differ, .* drop Purse.gold")
+    for player in (ben, ada):
+        assert player.finish() == 0
+    game.launch("Ben", server=outdated).expect("no place for Purse.gold")
+    assert not list(rooms_folder.rglob("*.archive"))
+
+    ada = game.start("Ada", server=outdated)
+    assert ada.ask("second") == ["first", "second"]
+    assert len(list(rooms_folder.rglob("*.archive"))) == 1
