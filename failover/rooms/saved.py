@@ -173,8 +173,8 @@ def saved_rooms(game: type[Game[Any]], *, given_up: bool = False, everything: bo
     Args:
         game: Your `Game` subclass.
         given_up: List the copies with moves that were given up for another copy instead, as with `Room.rejoin`,
-            and those from which the player was kicked. Resuming one turns it into an ordinary saved room, with a
-            new code.
+            those from which the player was kicked, and those from before an edit that dropped a value. Resuming
+            one turns it into an ordinary saved room, with a new code.
         everything: List every copy on this computer, for a screen that can delete them; see `SavedRoom.kind`.
     """
     schema_of(game)
