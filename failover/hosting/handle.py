@@ -15,12 +15,10 @@ from failover import (
     BecomeHost,
     Epoch,
     HostChanged,
-    MemberId,
     NotHost,
     Prompt,
     StopHost,
     UsageError,
-    fingerprint,
     rooms,
 )
 from failover.events import mark_for_fitness
@@ -239,7 +237,8 @@ class Hosting:
     @property
     def player_id(self) -> str:
         """Identifies this player across hosts, addresses and restarts, until `leave`. It is not a secret."""
-        return fingerprint(self._role.link.member.id)
+        link = self._role.link
+        return link.player_id_of(link.member.id)
 
     @property
     def computers(self) -> tuple[Computer, ...]:
@@ -247,7 +246,8 @@ class Hosting:
 
         Send the addresses to clients that are not members, such as browsers, which can then try them in turn.
         """
-        addresses = self._role.locator.addresses
+        link = self._role.link
+        addresses = {link.player_id_of(member): each for member, each in self._role.locator.addresses.items()}
         return tuple(replace(each, addresses=addresses.get(each.player_id, ())) for each in self._room.computers)
 
     @property
@@ -318,7 +318,7 @@ class Hosting:
 
     def kick(self, player: str) -> Reply[None]:
         """Remove a player, given a name or a `player_id`. Only the first connected item of `computers` may."""
-        by_id = {fingerprint(MemberId(each.id)): each for each in self._room.players}
+        by_id = {self._role.link.player_id_of(each.id): each for each in self._room.players}
         return self._room.kick(by_id.get(player, player))
 
     def close(self) -> None:

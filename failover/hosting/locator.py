@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 import trio
 
 import failover
-from failover import Address, HostChanged, Member, fingerprint
+from failover import Address, HostChanged, Member
 from failover.hosting.addresses import LOOPBACK, choose_address, ipv4_addresses, is_on_link
 from failover.logs import player_logger
 from failover.net.addresses import ip_of
@@ -60,8 +60,8 @@ class Locator:
         self.destination: Destination | None = None
         """None during an outage, and while the host has no usable address."""
         self.problem: HostUnavailable | None = None
-        self.addresses: dict[str, tuple[str, ...]] = {}
-        """Each member's IPv4 addresses, by `Hosting.player_id`."""
+        self.addresses: dict[bytes, tuple[str, ...]] = {}
+        """Each member's IPv4 addresses."""
         self._networks = Networks()
         self._is_quorum_lost = False
         self._last_contact = -math.inf
@@ -158,6 +158,6 @@ class Locator:
 
     def _list_addresses(self) -> None:
         self.addresses = {
-            fingerprint(each.id): tuple(map(str, ipv4_addresses(self._internals.addresses_of(each.id))))
+            each.id: tuple(map(str, ipv4_addresses(self._internals.addresses_of(each.id))))
             for each in self._member.members
         }

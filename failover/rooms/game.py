@@ -50,7 +50,10 @@ class Player:
     name: str
     """The name that the player chose. Two players can have the same name."""
     id: bytes
-    """Identifies the player for as long as the room exists. On a computer, this is the `MemberId`."""
+    """Identifies the player for as long as the room exists. On a computer, this is the `MemberId`.
+
+    If a damaged save is replaced, the player gets a new id, which also replaces the old one in the state.
+    """
     is_connected: bool = True
     """False after the player has quit, crashed or been unreachable for a few seconds.
 

@@ -177,6 +177,10 @@ class ServerLink:
         """Whether the game whose code the player has typed may be about to respond."""
         return self._link.connectivity.is_resolving_code
 
+    def player_id_of(self, member: bytes) -> str:
+        """See `RoomState.player_id_of`. Any thread may call this."""
+        return self._member.state.room.player_id_of(member)
+
     async def watch_roster(self, on_change: Callable[[], None]) -> NoReturn:
         """Call a function now, and whenever `people`, `server_id`, `server_failure` or `ending` has changed."""
         reported = None
@@ -347,6 +351,10 @@ class _HostedSchema(Schema):
 
     def new_working_copy(self) -> WorkingCopy:
         return _NoWorkingCopy()
+
+    def with_new_id(self, room: RoomState, former_id: bytes, new_id: bytes) -> RoomState:
+        # The running server has the world in its memory, so the player must keep the `player_id` instead.
+        return replace(room, first_ids=room.first_ids | {new_id: room.first_ids.get(former_id, former_id)})
 
     def with_state(self, room: RoomState, data: bytes) -> RoomState:
         if isinstance(self.codec, OpaqueCodec) and data == room.game:

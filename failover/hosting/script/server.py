@@ -7,7 +7,7 @@ from functools import partial
 
 import trio
 
-from failover import MemberId, fingerprint
+from failover import MemberId
 from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.packets import Packet, encode
 from failover.hosting.carrier.ports import Ports
@@ -203,7 +203,8 @@ class Server:
         connected = {each.id for each in self._link.member.members if each.is_connected}
         if self.end is not None:
             connected.update(self.end.tunnels)
-        names = {fingerprint(MemberId(each.id)): each.name for each in self._link.people if each.id in connected}
+        link = self._link
+        names = {link.player_id_of(each.id): each.name for each in link.people if each.id in connected}
         if names != self._names:
             self._names = names
             self.process.send(messages.Players(names))
@@ -216,4 +217,4 @@ class Server:
         if person is None:
             raise PermissionError("the player has been removed")
         self._update_players()
-        await self.process.request(messages.Introduce(port, fingerprint(member), person.name))
+        await self.process.request(messages.Introduce(port, self._link.player_id_of(member), person.name))

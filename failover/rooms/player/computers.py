@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from failover import MemberId, fingerprint
+from failover import MemberId
 from failover.node.member_internals import MemberInternals
 from failover.rooms.game import Player
 from failover.rooms.player.link import Link
@@ -36,11 +36,14 @@ def list_computers(link: Link) -> tuple[Computer, ...]:
     scores = MemberInternals(member).log_status().fitness if member else {}
     pings_ms = MemberInternals(member).pings_ms() if member else {}
     host = link.connectivity.host
+    latest = link.publisher.latest
+    if latest is None:
+        return ()
     computers = []
     for member_id, person in _people_at_computers(link).items():
         is_connected = person.is_connected and not _is_missing(person, link)
         computer = Computer(
-            fingerprint(member_id),
+            latest.room.player_id_of(member_id),
             person.name,
             is_connected,
             is_host=host is not None and host.host == member_id,

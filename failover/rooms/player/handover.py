@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import trio
 
-from failover import Epoch, HostChanged, Member, MemberId, NotHost, fingerprint
+from failover import Epoch, HostChanged, Member, MemberId, NotHost
 from failover.node.member_internals import MemberInternals
 from failover.rooms.codes import is_same_name
 from failover.rooms.game import InvalidMove, Player
@@ -71,7 +71,7 @@ async def _transfer(member: Member[RoomView], epoch: Epoch, successor: Player) -
 
 
 def _find_successor(room: RoomState, target: str | Player | Computer, me: bytes) -> Player:
-    matches = _matching([each for each in (*room.players, *room.spectators) if not each.has_left], target)
+    matches = _matching(room, target)
     if not matches:
         raise InvalidMove(f"There is no player named {getattr(target, 'name', target)!r:.80}.")
     # Of several players with one name, prefer another one who can host.
@@ -85,10 +85,11 @@ def _find_successor(room: RoomState, target: str | Player | Computer, me: bytes)
     return person
 
 
-def _matching(players: list[Player], target: str | Player | Computer) -> list[Player]:
+def _matching(room: RoomState, target: str | Player | Computer) -> list[Player]:
+    players = [each for each in (*room.players, *room.spectators) if not each.has_left]
     if isinstance(target, Player):
         return [each for each in players if each.id == target.id]
     text = target.player_id if isinstance(target, Computer) else target
-    by_id = [each for each in players if fingerprint(MemberId(each.id)) == text]
+    by_id = [each for each in players if room.player_id_of(each.id) == text]
     by_name = [each for each in players if each.name == text]
     return by_id or by_name or [each for each in players if is_same_name(each.name, text)]

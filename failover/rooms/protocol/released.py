@@ -84,6 +84,8 @@ FIELDS = (
     Field("unapproved", "0.8.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
     # A room that has this is encoded with `EXTENDED_VERSION`, so 0.7.0 refuses it too.
     Field("is_extended", "0.8.0", Carrier.EXTRAS, OlderHost.REFUSES, OlderHost.REFUSES),
+    # Under an older host, such a player has a new `player_id` from then on.
+    Field("first_ids", "0.8.0", Carrier.EXTRAS, OlderHost.KEEPS, OlderHost.DROPS),
 )
 """The extras are encoded in this order, so add new rows at the end."""
 

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from operator import attrgetter, is_
 from typing import Any, Literal, cast
 
+from failover import MemberId, fingerprint
 from failover.rooms.game import NO_SEAT, Game, InvalidMove, Player, has_guests
 from failover.rooms.protocol.answers import LastCall
 from failover.rooms.protocol.clock import GameClock
@@ -184,6 +185,8 @@ class RoomState:
     """
     is_extended: bool = False
     """Whether the annotated types have gained a field under this `version`, so that copies without it exist."""
+    first_ids: dict[bytes, bytes] = field(default_factory=dict)
+    """For each member that has replaced a damaged one in a game with a server, the id of the first one."""
 
     @property
     def stage(self) -> int:
@@ -214,6 +217,10 @@ class RoomState:
         """Return the player, bot or spectator with this id, unless they have left."""
         everyone = (*self.players, *self.spectators)
         return next((each for each in everyone if each.id == player_id and not each.has_left), None)
+
+    def player_id_of(self, member: bytes) -> str:
+        """Return a member's `Hosting.player_id`."""
+        return fingerprint(MemberId(self.first_ids.get(member, member)))
 
     def find_guest(self, token_hash: bytes) -> Player | None:
         """Return the guest whose token has this hash."""
@@ -263,6 +270,7 @@ class RoomState:
             expired=tuple(each for each in self.expired if each in ids),
             claims=tuple(each for each in self.claims if each.guest_id in ids),
             former_phones=tuple(each for each in self.former_phones if each.guest_id in ids),
+            first_ids={key: first for key, first in self.first_ids.items() if key in ids},
             unapproved={key: is_asking for key, is_asking in self.unapproved.items() if key in ids},
         )
 

@@ -283,6 +283,18 @@ class Schema:
         """Return the room with a world that this program has encoded."""
         return room.with_fields(game=data, shape=self.codec.shape, constants=self.codec.record_constants(data))
 
+    def with_new_id(self, room: RoomState, former_id: bytes, new_id: bytes) -> RoomState:
+        """Return the room after moving whatever the game has stored under a player's id to another one.
+
+        An id is too long to occur by chance, and replacing it with one of equal length leaves any encoding valid.
+        """
+
+        def moved(data: bytes) -> bytes:
+            return data.replace(former_id, new_id).replace(former_id.hex().encode(), new_id.hex().encode())
+
+        timers = tuple(dataclasses.replace(each, arguments=moved(each.arguments)) for each in room.timers)
+        return dataclasses.replace(room, game=moved(room.game), lobby=moved(room.lobby), timers=timers)
+
     def decode_live(self, players: Sequence[Player], values: Mapping[bytes, bytes]) -> dict[int, Any]:
         """Return the connected players' live values by seat, given their encodings by id."""
         live = {}

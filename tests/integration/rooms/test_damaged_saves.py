@@ -6,7 +6,7 @@ import pytest
 import trio
 
 from failover import NotAdmitted, StorageCorrupt
-from failover.rooms import MoveRejected, saved, saved_rooms
+from failover.rooms import MoveRejected, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.protocol import commands
 from failover.storage.inspection import inspect_storage
@@ -78,6 +78,21 @@ async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(pa
     await ben.close()
     assert not saved.read_summary(save_of("Ben").path).former_key
     assert (await party.open(FullDiary, "Ben", save.code)).room.seat == 1
+
+
+class Ledger(FullDiary):
+    @move
+    def sign(self, journal, ctx):
+        journal.lines.append(ctx.player.id.hex())
+
+
+async def test_what_the_rules_have_stored_under_the_players_id_stays_with_the_player(party):
+    ada, ben = await party.match(Ledger, THREE[:2])
+    await ben.room.send(Ledger.sign)
+    await ben.close()
+    overwrite(save_of("Ben", Ledger).path)
+    ben = await party.open(Ledger, "Ben", ada.room.code)
+    assert ben.room.view.lines[0] == ben.room.player.id.hex()
 
 
 @pytest.mark.parametrize("game", [FullDiary, OpenDiary])

@@ -24,4 +24,5 @@ def with_later_fields(room):
         server_id=b"server",
         server_failure="It crashed.",
         unapproved={b"Eve": True},
+        first_ids={b"Ada": b"first"},
     )
