@@ -88,6 +88,7 @@ def returning(name, others):
     return [
         "Mine",
         f"Your name [{name}]:",
+        "  Type /saved to see all saved games, or to delete one.",
         f"Press Enter to continue as {name} with {others}.",
         "Or enter a code to join a game, or /host to host one:",
         "Opening the saved game...",
