@@ -48,7 +48,5 @@ async def test_a_room_opens_and_goes_on(party):
 
 def test_a_server_loads_its_world():
     keeper = Keeper("attach", ENTRIES, 1, None, time.monotonic)
-    dropped = []
-    data = keeper.fit((FOLDER / "script.world").read_bytes(), is_from_peer=False, on_drop=dropped.append)
+    data, _ = keeper.fit((FOLDER / "script.world").read_bytes(), is_from_peer=False, is_droppable=False)
     assert_works(keeper.codec.restore(SavedWorld(data, keeper.codec.shape)).state, ship_x=35)
-    assert dropped == []
