@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import PurePath
 from typing import Any, NamedTuple
 
-from failover.worlds.annotated.recent_types import SENTINEL
+from failover.worlds.annotated.recent_types import FROZEN_DICT, SENTINEL
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.snapshots import inspected_kind, lasting_attributes
 from failover.worlds.format import ATOMS
@@ -180,12 +180,14 @@ class Fingerprinter:
         if cls is functools.partial:
             return [("function", value.func), *enumerate(value.args), *value.keywords.items()]
         kind = inspected_kind(self._catalog, cls)
-        if kind is None or kind.codec_name == "frozendict":  # the hashes of failover 0.7.0 leave it out
+        if kind is None:
             return None
         parts: list[tuple[Any, Any]] = list(lasting_attributes(kind, value).items())
         with suppress(Exception):  # a constant need not be storable
             if issubclass(cls, dict):
                 parts += dict.items(value)
+            elif issubclass(cls, FROZEN_DICT):
+                parts += FROZEN_DICT[0].items(value)
             elif issubclass(cls, set | frozenset):
                 parts += [("member", each) for each in kind.items(value)]
             else:

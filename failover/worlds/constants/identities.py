@@ -13,7 +13,6 @@ have moved, only identical contents identify it.
 from __future__ import annotations
 
 import enum
-import gc
 import hashlib
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
@@ -24,7 +23,6 @@ from typing import Any, NamedTuple
 
 from failover import MalformedBytes
 from failover.worlds.annotated.conversion import Converter, Mismatch, decode_untrusted, encode
-from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.constants.fingerprints import Fingerprint, Fingerprinter, is_numbered
 from failover.worlds.constants.tables import TableEdit
@@ -151,19 +149,18 @@ class Identities:
     def _encode_used(self, forms: frozenset[bytes]) -> bytes:
         for form in sorted(forms):
             value = self._recorded[form]
-            if not self.names[id(value)] and _has_unhashed_parts(value):
+            if type(value) is FunctionType and not self.names[id(value)]:
                 self._warn_if_ambiguous(value)
         return self._encode(forms)
 
-    def _warn_if_ambiguous(self, constant: object) -> None:
-        """A reader cannot notice a swap of two entries that differ only in what their fingerprints omit."""
-        fingerprint = self.fingerprints[id(constant)]
-        noun = "functions" if type(constant) is FunctionType else "entries"
-        for table in self.indexes[id(constant)]:
+    def _warn_if_ambiguous(self, function: FunctionType) -> None:
+        """A fingerprint omits nested code, such as a generator expression, so a reader cannot notice a swap."""
+        fingerprint = self.fingerprints[id(function)]
+        for table in self.indexes[id(function)]:
             entries = zip(self.catalog.tables[table], self.tables[table], strict=True)
-            if any(each is not constant and other == fingerprint for each, other in entries):
+            if any(each is not function and other == fingerprint for each, other in entries):
                 self.notices.warn(
-                    f"a saved game cannot distinguish some {noun} in {_short(table)}, so reordering "
+                    f"a saved game cannot distinguish some functions in {_short(table)}, so reordering "
                     f"{_short(table)} would swap them; put them in a dict with named keys"
                 )
 
@@ -348,13 +345,6 @@ def _parse_untrusted(data: bytes) -> tuple[dict[str, Identity], dict[str, list[F
         if all(0 <= index < len(tables.get(table, ())) for table, index in places):
             return record.constants, tables
     raise malformed("the record of its constants is invalid")
-
-
-def _has_unhashed_parts(constant: Any) -> bool:
-    """A fingerprint omits nested code, such as a generator expression, and the contents of a `frozendict`."""
-    parts = [constant, *gc.get_referents(constant)]
-    parts += [item for each in parts if type(each) is dict for item in each.values()]
-    return type(constant) is FunctionType or any(issubclass(type(each), FROZEN_DICT) for each in parts)
 
 
 def _short(name: str) -> str:

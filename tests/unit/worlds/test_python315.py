@@ -150,10 +150,32 @@ def test_stored_takes_a_frozendict(monkeypatch):
 
 
 @python315
-def test_a_list_of_frozendicts_that_an_edit_could_swap_is_reported(monkeypatch):
-    model = module_of(monkeypatch, f"{ITEMS}\nCARDS = [frozendict(name='ace'), frozendict(name='two')]")
-    with pytest.warns(match="cannot distinguish some entries in CARDS"):
-        play(model, "world.card = CARDS[1]", entries=[{"CARDS": model.CARDS}])
+@pytest.mark.parametrize("card", ["Card", "frozendict"])
+def test_a_save_finds_an_entry_that_differs_only_in_a_frozendict_after_a_reordering(monkeypatch, card):
+    before, codec = cards_and_codec(monkeypatch, f"[{card}(ore=1), {card}(wood=1)]")
+    data = codec.capture(World([before[1]]))
+    saved = SavedWorld(data, codec.shape, codec.record_constants(data))
+    after, codec = cards_and_codec(monkeypatch, f"[{card}(wood=1), {card}(ore=1)]")
+    assert codec.restore(saved).state[0] is after[0]
+
+
+@python315
+def test_a_save_from_0_7_0_whose_hashes_omit_frozendicts_opens(monkeypatch):
+    data = bytes.fromhex(
+        "86f701581a824c83646c697374646c697374004b81693a43415244535b315d4382000041804685f70001f701"
+    )
+    constants = bytes.fromhex(
+        "82a1693a43415244535b315d8780a1663a434152445301464aca3ac7d10f46128fe0dad177f4f480a1663a4341524453582b"
+        "8384464aca3ac7d10f404043df26d284464aca3ac7d10f404043df26d284464aca3ac7d10f404043df26d2"
+    )
+    cards, codec = cards_and_codec(monkeypatch, "[Card(ore=1), Card(wood=1), Card()]")
+    assert codec.restore(SavedWorld(data, "b9d14d9809c8a3c6", constants)).state[0] is cards[1]
+
+
+def cards_and_codec(monkeypatch, cards):
+    source = "class Card:\n    def __init__(self, **cost): self.cost = frozendict(cost) or None\n"
+    model = module_of(monkeypatch, f"{source}CARDS = {cards}")
+    return model.CARDS, new_codec(Model("Rules", entries=[model.Card, {"CARDS": model.CARDS}]))
 
 
 @python315
@@ -169,7 +191,7 @@ def test_a_sentinel_is_stored_under_the_name_that_defines_it(monkeypatch):
 def test_a_shape_is_that_of_failover_0_7_0_on_every_python(monkeypatch):
     source = f"{ITEMS}\nfrom dataclasses import MISSING\nKEY = Item('key')"
     if sys.version_info >= (3, 15):
-        source += "\nEMPTY = sentinel('EMPTY'); KEY.owner = EMPTY; KEY.cost = frozendict(gold=1)"
+        source += "\nEMPTY = sentinel('EMPTY'); KEY.owner = EMPTY"
     model = module_of(monkeypatch, source)
     with monkeypatch.context() as released:
         released.setattr("failover.worlds.catalog.catalog.FROZEN_DICT", ())
