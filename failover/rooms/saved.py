@@ -207,7 +207,8 @@ def _given_up_rooms(game: type[Game[Any]]) -> list[SavedRoom]:
         if summary is not None and summary.version <= game.version:
             with suppress(OSError):  # another process resumed the archive meanwhile
                 saved_at = archive.path.stat().st_mtime
-                rooms.append(SavedRoom(archive.path, summary.name, summary.players, "", saved_at, kind="given up"))
+                room = SavedRoom(archive.path, summary.name, summary.players, "", saved_at, kind="given up")
+                rooms.append(replace(room, may_be_needed=len(summary.players) > 1))
     return sorted(rooms, key=lambda room: room.saved_at, reverse=True)
 
 
@@ -268,6 +269,16 @@ def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[flo
             if (summary := read_summary(path) or _rebuild_summary(game, path)) is not None:
                 rooms.append((last_use(path), path, summary))
     return sorted(rooms, key=lambda room: room[:2], reverse=True)
+
+
+def find_unusable(game: type[Game[Any]], key: str, root: Path | None = None) -> Path | None:
+    """Return a storage file that cannot prove its seat, and that may be of the room with this `key_of`."""
+    archived = {each.storage for each in archives_in(_folder(game, root))}
+    for path in (each.with_suffix(".db") for each in sorted(_folder(game, root).glob("*.json"))):
+        summary = read_summary(path)
+        if path not in archived and (summary is None or (key in summary.keys and not path.exists())):
+            return path
+    return None
 
 
 def _rebuild_summary(game: type[Game[Any]], path: Path) -> Summary | None:

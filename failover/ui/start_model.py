@@ -176,6 +176,8 @@ class StartModel:
         """Return the sentences that ask whether to delete a saved game, and say who else may need it."""
         players, when = cls.describe(saved)
         question = f"Delete the game of {players} ({when})? You cannot undo this."
+        if saved.kind == "given up":
+            question += " This copy may have moves that no other has."
         if saved.may_be_needed:
             return f"{question} The other players may need this copy to continue with all of the moves."
         return f"{question} No other player needs this copy."

@@ -20,7 +20,7 @@ from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, Sto
 from failover.encoding.displayed_text import displayed_name
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import renew_ticket
-from failover.rooms import codes, salvage, saved
+from failover.rooms import codes, progress_mark, salvage, saved
 from failover.rooms.events import MoveRejected
 from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
@@ -148,7 +148,16 @@ class Arrival:
             except StorageInUse, StorageCopied:
                 if is_target:
                     raise
-        return await self._join_as_newcomer(ticket)
+        try:
+            return await self._join_as_newcomer(ticket)
+        except NotAdmitted as error:
+            lost = saved.find_unusable(self._game, codes.key_of(ticket), self._options.runtime.rooms_folder)
+            if lost is None:
+                raise
+            raise NotAdmitted(
+                f"{error} The saved game {lost} is damaged or missing. If it had your seat in this game, ask the "
+                "game's owner to remove that seat, and join again."
+            ) from error
 
     async def _open_or_replace(self, path: Path, summary: Summary, code: str) -> Opened:
         try:
@@ -159,6 +168,8 @@ class Arrival:
     async def _replace_damaged(self, path: Path, summary: Summary, code: str) -> Opened:
         """Join the game to which a code or ticket leads, in the seat of a saved room whose file is damaged."""
         problem = f"{_describe(summary)} is damaged. Its file is kept as {path}."
+        if progress_mark.is_rolled_back(path):
+            problem += " An earlier copy, without the latest moves, is among all saved games."
         if summary.has_peers is False:
             raise StorageCorrupt(f"{problem} No other computer has a copy of this game.")
         key = bytes.fromhex(summary.private_key) or salvage.find_private_key(path)
@@ -243,10 +254,12 @@ class Arrival:
         try:
             if summary.is_damaged or salvage.is_emptied(self._options.runtime.storage_at(path)):
                 raise StorageCorrupt(f"{path} has lost its contents")
+            self._check_log(path, summary)
             resumption = await self._check_saved(path, ticket, self._options.runtime.storage_at(path))
             if resumption is not None:
                 summary = resumption.accept(path, summary)
             self._link.droppable = summary.droppable
+            progress_mark.clear(path)
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(
@@ -265,6 +278,14 @@ class Arrival:
         # The typed code is not recorded, because its game may yet turn this key away.
         slot = self._new_slot(member, path, summary, ticket)
         return Opened(member, slot, was_saved=True, ticket=ticket, resumption=resumption)
+
+    def _check_log(self, path: Path, summary: Summary) -> None:
+        """Raise StorageCorrupt if the log has lost its end. The rest can still be played as a separate game."""
+        if progress_mark.has_lost_entries(path):
+            if not progress_mark.is_rolled_back(path):
+                saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)
+                progress_mark.set_rolled_back(path)
+            raise StorageCorrupt(f"{path} has lost its latest entries")
 
     async def _check_saved(
         self, path: Path, ticket: str | None = None, storage: Storage | Path | None = None

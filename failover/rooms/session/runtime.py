@@ -33,6 +33,8 @@ class Runtime:
     """Where rooms are saved, or None for the user's folder."""
     may_fork = True
     """Whether `Game.continue_after_s` takes effect."""
+    has_files = True
+    """Whether `storage_at` returns its argument."""
 
     def storage_at(self, path: Path) -> Storage | Path:
         """Return the storage that a saved room's path stands for."""

@@ -14,6 +14,7 @@ import failover
 from failover import Member, Superseded
 from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
+from failover.rooms import progress_mark
 from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
 from failover.rooms.game import has_guests
 from failover.rooms.host.stragglers import Stragglers
@@ -266,6 +267,8 @@ class Session:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._way_back.run, member)
             nursery.start_soon(self.slot.keep_updated)
+            if self._options.runtime.has_files:
+                nursery.start_soon(progress_mark.keep_marking, self.slot.path, member)
             nursery.start_soon(_report_disk_errors, member, self._options.runtime)
             nursery.start_soon(link.invitation.keep_open, member, self._options.listed)
             nursery.start_soon(link.invitation.report_reach, member)

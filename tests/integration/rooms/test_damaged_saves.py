@@ -171,3 +171,39 @@ async def test_a_save_whose_two_files_are_damaged_is_still_listed_and_named(part
     overwrite(save.path.with_suffix(".json"))
     with pytest.raises(StorageCorrupt, match=save.path.name):
         await party.open(FullDiary, "Ben", save_of("Unknown player"))
+
+
+@pytest.mark.parametrize("names", [THREE, THREE[:1]])
+async def test_a_log_that_has_lost_its_end_never_runs_again(party, names):
+    game = type("Short", (FullDiary,), {"min_players": 1})
+    *others, last = await party.match(game, names)
+    path = save_of(names[-1], game).path
+    log = path.with_name(f"{path.name}-wal")
+    await last.room.send(Diary.write, "kept")
+    await trio.sleep(1)
+    size = log.stat().st_size
+    await last.room.send(Diary.write, "cut")
+    await trio.sleep(1)
+    old_id = last.room.player.id
+    crashed = {each: each.read_bytes() for each in (path, log, path.with_suffix(".mark"))}
+    await last.crash()
+    for file, data in crashed.items():
+        file.write_bytes(data[: size + 100] if file == log else data)
+
+    if others:
+        again = await party.open(game, names[-1], save_of(names[-1], game))
+        assert (again.room.seat, again.room.view.lines[1]) == (2, "Cyn: cut")
+        assert again.room.player.id != old_id
+    else:
+        for _ in range(2):
+            with pytest.raises(StorageCorrupt, match="without the latest moves"):
+                await party.open(game, "Ada", save_of("Ada", game))
+        (earlier,) = saved_rooms(game, given_up=True)
+        assert (await party.open(game, "Ada", earlier)).room.view.lines == ["Ada: kept"]
+
+
+async def test_a_full_game_names_a_missing_storage_file(party):
+    ada, _, save = await match_without_ben(party)
+    save.path.unlink()
+    with pytest.raises(NotAdmitted, match=f"{save.path.name} is damaged or missing.* remove that seat"):
+        await party.open(FullDiary, "Ben", ada.room.code)

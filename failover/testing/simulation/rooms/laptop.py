@@ -208,6 +208,8 @@ class RoomProcess(MemberProcess, Runtime):
 
     # --- `Runtime` ---
 
+    has_files = False
+
     def storage_at(self, path: Path) -> Storage:
         """See `Runtime.storage_at`."""
         return self.mount_storage(path)
