@@ -32,8 +32,9 @@ from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PROTOCOL_VERSION, version_refusal
-from failover.rooms.protocol.view import RoomView
+from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
+from failover.rooms.rules.migration import dropped_by_host
 from failover.rooms.rules.schema import Schema
 from failover.util.signals import Signal
 from failover.worlds import STATE_MAX
@@ -77,6 +78,7 @@ class RoomMachine:
         self._last_revisions: dict[bytes, int] = {}
         self._rejected = deque([0], maxlen=REJECTED_KEPT)
         self._kicked_guests: deque[tuple[int, Player]] = deque(maxlen=KICKED_KEPT)
+        self._last_drop: Drop | None = None
         self._was_move = False
         self._changed = Signal()
         self._rescheduled = Signal()
@@ -156,6 +158,8 @@ class RoomMachine:
         self.room = decode_room_untrusted(encoded, self._converter)
         self._encoded = encoded
         self._events.on_change(before, self.room, self._index)
+        if before.types != self.room.types and (paths := dropped_by_host(self._schema, before, self.room)):
+            self._last_drop = Drop(self._index, paths, {each.id for each in before.people})
         if before.guests and not self.room.guest_code:  # a kick clears the code
             kicked = [each for each in before.people if each.is_guest and self.room.find(each.id) is None]
             self._kicked_guests.extend((self._index, each) for each in kicked)
@@ -204,6 +208,7 @@ class RoomMachine:
             generation=self._generation,
             last_revisions=self._last_revisions,
             kicked_guests=self._kicked_guests,
+            last_drop=self._last_drop,
         )
 
     def snapshot(self) -> Iterator[bytes]:

@@ -48,7 +48,6 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
 from failover.util.signals import Signal
 
@@ -87,8 +86,7 @@ class Proposer:
 
     Args:
         is_resuming: Whether this host has just opened a saved room, rather than taken over a running one.
-        is_from_peer: `SavedWorld.is_from_peer` for the state with which this host starts.
-        droppable: See `Summary.droppable`.
+        migrate: Fits a state to this program's rules; see `migrated`.
         streamed: The streamed states that this member has received.
         stream: Shows a state to all players. It returns False instead if this member is about to close.
         on_command: Receives each command, with the working states before and after it.
@@ -102,8 +100,7 @@ class Proposer:
         live: LiveSource,
         *,
         is_resuming: bool,
-        is_from_peer: bool,
-        droppable: str,
+        migrate: Callable[[RoomState], RoomState],
         streamed: StreamedStates,
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
@@ -114,8 +111,7 @@ class Proposer:
         self.log = log
         self._ticker = Ticker(schema)
         self._must_stop_clock = is_resuming and schema.game.stop_clock_on_resume
-        self._is_from_peer = is_from_peer
-        self._droppable = droppable
+        self._migrate = migrate
         self.deadline = math.inf
         """The cluster time at which `advance` is due."""
         self.rescheduled = Signal()
@@ -309,8 +305,7 @@ class Proposer:
         self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = migrated(self.schema, start, is_from_peer=self._is_from_peer, droppable=self._droppable)
-            room = _without_idle_offset(room)
+            room = _without_idle_offset(self._migrate(start))
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False

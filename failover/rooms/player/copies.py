@@ -42,6 +42,8 @@ class Copies:
         self._reported: set[tuple[MemberId, bytes, bytes]] = set()
         """Each member that has been named, with its digest and the host's."""
         self._differs = False
+        self.was_host_older = False
+        """Whether the latest host other than this member has sent no digest, and so has an older library."""
 
     def set_digest(self, digest: bytes) -> None:
         """Replace this computer's digest."""
@@ -108,6 +110,8 @@ class Copies:
         member = self._member
         if member is None or self._host is None:
             return
+        if self._host != member.id and any(each.id == self._host for each in member.members):
+            self.was_host_older = self._host not in self._digests
         digests = self._digests | {member.id: self._own}
         hosted = digests.get(self._host, b"")
         differing = {each for each, digest in digests.items() if digest and hosted and digest != hosted}

@@ -43,11 +43,9 @@ from failover.rooms.player.seat_requests import SeatRequests
 from failover.rooms.protocol.commands import Reclaim, Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
-from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
-from failover.rooms.rules.migration import dropped_by_host
 from failover.rooms.rules.schema import Schema
 from failover.rooms.stream.receiver import StateReceiver
 
@@ -117,8 +115,7 @@ class Link:
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
         self.intact_index: int | None = None
-        """If the `misfit` is that a host has dropped values, the last log entry that is known to precede that."""
-        self._published_index = 0
+        """If the `misfit` is that a host has dropped values, the last log entry before that."""
         self.id = MemberId(b"")
         self._run = 0
         """How many members have been attached; see `Published.run`."""
@@ -291,24 +288,22 @@ class Link:
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
         try:
-            self._check_nothing_dropped(room)
+            self._check_nothing_dropped()
             self.publisher.publish(room, self._run, self.streamed.shown_over(room))
-            self._published_index = self._member.state.index
         except WrongVersion as error:
             self.on_misfit(error)
 
-    def _check_nothing_dropped(self, room: RoomState) -> None:
-        """Stop while the log still holds the dropped values, so that the session can archive them."""
-        latest = self.publisher.latest
-        if latest is None or latest.run != self._run or latest.room.types == room.types:
+    def _check_nothing_dropped(self) -> None:
+        """Stop while the log still holds the values that a host has dropped, so that they can be archived."""
+        drop = self._member.state.last_drop
+        if drop is None or drop.index <= self._stored_index or self.id not in drop.people:
             return
-        dropped = dropped_by_host(latest.room, room)
-        if dropped and MemberInternals(self._member).log_status().snapshot_index <= self._published_index:
-            self.intact_index = self._published_index
+        if MemberInternals(self._member).log_status().snapshot_index < drop.index:
+            self.intact_index = drop.index - 1
             raise WrongVersion(
-                f"The players' copies of the game differ, and the host's has dropped {', '.join(dropped)}. The "
+                f"The players' copies of the game differ, and the host's has dropped {', '.join(drop.paths)}. The "
                 "game from before that is among this computer's saved games. Install the same release on every "
-                "computer, and continue that one."
+                "computer. Then continue that copy, or this one without those values."
             )
 
     async def _run_task(self, name: str, task: MemberTask, reply: Reply[None]) -> None:

@@ -184,7 +184,7 @@ class RoomState:
     The value is False once an owner has declined. The screens in a room from an earlier release are all approved.
     """
     is_extended: bool = False
-    """Whether the annotated types have gained a field under this `version`, so that copies without it exist."""
+    """Whether a member with failover 0.7.0 has hosted with fewer fields than the types now have."""
     first_ids: dict[bytes, bytes] = field(default_factory=dict)
     """For each member that has replaced a damaged one in a game with a server, the id of the first one."""
 

@@ -13,6 +13,16 @@ from failover.util.signals import Signal
 
 
 @dataclass(frozen=True)
+class Drop:
+    """A change in which a host has dropped fields that this program's types have."""
+
+    index: int
+    paths: list[str]
+    people: set[bytes]
+    """The ids of those who were in the room."""
+
+
+@dataclass(frozen=True)
 class RoomView:
     """The value of `Member.state` in a room."""
 
@@ -37,6 +47,7 @@ class RoomView:
     """For each generation whose commands this member has applied, the last revision that this history includes."""
     kicked_guests: deque[tuple[int, Player]]
     """Each kicked guest, with the log index of the kick. The link takes the items out."""
+    last_drop: Drop | None
 
     def includes(self, generation: bytes, revision: int) -> bool:
         """Return whether this history is known to have passed through a state that a generation had."""

@@ -87,12 +87,20 @@ def _run_migrate(method: Callable[[Any, int], Any], version: int, data: Any) -> 
     return data if returned is None else returned
 
 
-def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False, droppable: str = "") -> RoomState:
+def migrated(
+    schema: Schema,
+    room: RoomState,
+    *,
+    is_from_peer: bool = False,
+    droppable: str = "",
+    follows_older_library: bool = False,
+) -> RoomState:
     """Return the room with a state that fits these rules. Only the host calls this, because it runs `migrate`.
 
     Args:
         is_from_peer: See `SavedWorld.is_from_peer`.
         droppable: The `state_digest` of a state from which values may be dropped without a higher version.
+        follows_older_library: Whether the previous host has failover 0.7.0, and was running until now.
 
     Raises:
         WrongVersion: The state does not fit, or is from a newer version.
@@ -111,7 +119,7 @@ def migrated(schema: Schema, room: RoomState, *, is_from_peer: bool = False, dro
     if lost and not is_older and state_digest(room) != droppable:
         raise WrongVersion(describe_drops(lost))
     added = added_fields(recorded_layout(room, "state"), schema.codec.layout) + _added_to_lobby(schema, room)
-    is_extended = not is_older and (room.is_extended or bool(added))
+    is_extended = not is_older and (room.is_extended or (follows_older_library and bool(added)))
     updated = calls.converted()
     updated = replace(updated, version=game.version, shape=schema.codec.shape, revision=room.revision + 1)
     updated = replace(updated, is_extended=is_extended)
@@ -163,16 +171,23 @@ def _added_to_lobby(schema: Schema, room: RoomState) -> list[str]:
     return added_fields(recorded_layout(room, "lobby"), schema.lobby.layout)
 
 
-def dropped_by_host(before: RoomState, after: RoomState) -> list[str]:
-    """Return the fields that a running room has lost. Only a host with failover 0.7.0 drops them."""
+def dropped_by_host(schema: Schema, before: RoomState, after: RoomState) -> list[str]:
+    """Return the fields that a change has dropped, although this program has them and the version is the same.
+
+    The host then has failover 0.7.0, or has taken an older copy of the game for an edit.
+    """
+    if (before.version, before.match) != (after.version, after.match):
+        return []
+    parts = [("state", schema.codec.layout, before.game, after.game)]
+    if schema.lobby is not None:
+        parts.append(("lobby", schema.lobby.layout, before.lobby, after.lobby))
     dropped = []
-    for name, old, new in (("state", before.game, after.game), ("lobby", before.lobby, after.lobby)):
-        if layout := recorded_layout(before, name):
-            for path in added_fields(recorded_layout(after, name), layout):
-                key = encode(path.rpartition(".")[2])
-                if key in old and key not in new:
-                    dropped.append(path)
-    return dropped if (before.version, before.match) == (after.version, after.match) else []
+    for name, layout, old, new in parts:
+        for path in added_fields(recorded_layout(after, name), layout):
+            key = encode(path.rpartition(".")[2])
+            if key in old and key not in new:
+                dropped.append(path)
+    return dropped
 
 
 def state_digest(room: RoomState) -> str:

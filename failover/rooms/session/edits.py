@@ -2,7 +2,8 @@
 
 Such a value has two explanations: the author has removed it from the game, or this is an older copy of a game that
 has gained it. The storage file cannot tell them apart, but the summary records the types with which this computer
-last had the room open. Only if those have changed, or the game's version has, is the opening an edit.
+last had the room open. Only if those have changed, or the game's version has, is the opening an edit. If
+there is no record, as in a save from failover 0.7.0, it is one only if no other computer is in the room.
 
 An edit first archives the room, and may then drop values from exactly the archived state. Any later state comes
 from a running game, in which another player has the value.
@@ -34,9 +35,12 @@ class Resumption:
         self._loss = loss
         self._digest = state_digest(room) if any(loss) else ""
         self._is_archived = summary is not None and summary.droppable == self._digest
-        has_same_types = summary is not None and summary.types == types_digest(options.schema)
-        self._is_edit = self._is_archived or not has_same_types or room.version < options.schema.game.version
-        if loss.rename and self._is_edit:
+        last_types = summary.types if summary else ""
+        may_be_edit = last_types != types_digest(options.schema)
+        computers = sum(not each.is_guest for each in room.people)
+        has_new_types = may_be_edit and (bool(last_types) or computers <= 1)
+        self._is_edit = self._is_archived or has_new_types or room.version < options.schema.game.version
+        if loss.rename and may_be_edit:
             raise WrongVersion(loss.rename)
 
     def accept(self, path: Path, summary: Summary) -> Summary:

@@ -18,6 +18,7 @@ from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.streamed import StreamedState
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.migration import migrated
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.stream.sender import StateSender
 
@@ -73,14 +74,20 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         is_from_peer = saved.was_played_with(path, options.schema.codec.constants_digest, version)
     else:
         is_from_peer = version == options.schema.game.version and options.extension.is_from_peer()
+    migrate = partial(
+        migrated,
+        options.schema,
+        is_from_peer=is_from_peer,
+        droppable=link.droppable,
+        follows_older_library=not is_resuming and link.copies.was_host_older,
+    )
     proposer = Proposer(
         options.schema,
         host,
         log,
         live,
         is_resuming=is_resuming,
-        is_from_peer=is_from_peer,
-        droppable=link.droppable,
+        migrate=migrate,
         streamed=link.streamed,
         stream=stream,
         on_command=runtime.on_command,

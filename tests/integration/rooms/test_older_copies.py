@@ -1,10 +1,14 @@
 """No copy of a game drops a value that another has stored, and an edit that does keeps the earlier save."""
 
+from contextlib import nullcontext
+from dataclasses import replace
+
 import pytest
 import trio
 
 from failover import StorageFailed, WrongVersion
 from failover.rooms import RoomClosed, saved, saved_rooms, tick, timer, transient
+from tests.integration.rooms.support.players import Laptop
 from tests.unit.rooms.support.graphs import game_of, module_of
 
 MODEL = """
@@ -232,3 +236,27 @@ async def test_nothing_is_dropped_if_the_earlier_save_cannot_be_kept(party, copy
         with pytest.raises(StorageFailed, match="cannot keep a copy"):
             await resume(party, copy(NO_GOLD), ada)
     assert (await resume(party, earlier, ada)).room.view.gold == 50
+
+
+@pytest.mark.parametrize("others", [(), ("Ben",)])
+async def test_a_save_without_a_record_of_the_types_is_edited_only_if_no_one_else_has_played(party, copy, others):
+    ada, *laptops = await play(party, copy(), *others)
+    for laptop in (*laptops, ada):
+        await laptop.close()
+    for each in saved_rooms(copy()):
+        saved.write_summary(each.path, replace(saved.read_summary(each.path), types=""))
+    with pytest.raises(WrongVersion, match="raise the game's version") if others else nullcontext():
+        await resume(party, copy(NO_GOLD), ada)
+
+
+async def test_a_player_who_returns_to_a_game_that_has_lost_a_field_keeps_the_earlier_one(party, copy):
+    current = copy()
+    ada, ben = await play(party, current, "Ben")
+    for laptop in (ada, ben):
+        await laptop.close()
+    await resume(party, copy(NO_GOLD), ben, "Ben")
+    with pytest.raises(WrongVersion, match=r"the host's has dropped World\.gold"):
+        await resume(party, current, ada)
+    assert (await resume(party, current, ada)).room.view.gold == 0
+    ada = await resume(party, current, Laptop(party.air), given_up=True)
+    assert ada.room.view.gold == 50

@@ -66,3 +66,12 @@ def test_the_game_from_before_a_released_host_dropped_a_field_is_kept(start):
     ada.close()
     ben.close()
     assert dig(start("gold", "Ada", "earlier")) == "Mine(turns=2, gold=2)"
+
+
+def test_a_released_member_with_the_same_edit_plays_on(start):
+    ada = start("plain", "Ada")
+    ada.ask("room.start().result()")
+    ticket = ada.ticket()
+    ada.close()
+    ada = start("gold", "Ada", ticket)
+    assert dig(start("released gold", "Ben", ada.ticket())) == "Mine(turns=1, gold=1)"
