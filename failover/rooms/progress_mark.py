@@ -35,16 +35,16 @@ async def keep_marking(path: Path, member: Member[RoomView]) -> NoReturn:
         clear(path)
 
 
-def has_lost_entries(path: Path) -> bool:
-    """Return whether a storage file's log ends before its mark."""
+def shortened_end(path: Path) -> int | None:
+    """Return the last index of a storage file's log if that is before its mark, and otherwise None."""
     marked = _read(path)
     if not marked:
-        return False
+        return None
     with closing(open_storage(path)) as storage:
         stored = storage.load()
-    if stored.entries:
-        return stored.entries[-1].index < marked
-    return stored.snapshot is not None and stored.snapshot.last_index < marked
+    snapshot_index = stored.snapshot.last_index if stored.snapshot else 0
+    last_index = max(snapshot_index, stored.entries[-1].index if stored.entries else 0)
+    return last_index if last_index < marked else None
 
 
 def set_rolled_back(path: Path) -> None:

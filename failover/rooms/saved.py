@@ -140,6 +140,8 @@ class Summary:
     """Identifies the types with which this computer last opened the room, if they are known; see `edits`."""
     droppable: str = ""
     """The `state_digest` of a state that has been archived, and from which an edit may thus drop values."""
+    reported_drop: int = 0
+    """The index of a `RoomView.last_drop` that needs no further report."""
 
     @property
     def has_ended(self) -> bool:
@@ -324,6 +326,7 @@ def read_summary(path: Path) -> Summary | None:
             is_damaged=bool(values.get("is_damaged")),
             types=str(values.get("types", "")),
             droppable=str(values.get("droppable", "")),
+            reported_drop=int(values.get("reported_drop", 0)),
         )
     return None
 

@@ -110,6 +110,8 @@ class Link:
         """See `Summary.former_key`. `Arrival` sets this too."""
         self.droppable = ""
         """See `Summary.droppable`. `Arrival` sets this too."""
+        self.reported_drop = 0
+        """See `Summary.reported_drop`. `Arrival` sets this too."""
         self._plays = plays
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
@@ -296,7 +298,7 @@ class Link:
     def _check_nothing_dropped(self) -> None:
         """Stop while the log still holds the values that a host has dropped, so that they can be archived."""
         drop = self._member.state.last_drop
-        if drop is None or drop.index <= self._stored_index or self.id not in drop.people:
+        if drop is None or drop.index == self.reported_drop or self.id not in drop.people:
             return
         if MemberInternals(self._member).log_status().snapshot_index < drop.index:
             self.intact_index = drop.index - 1

@@ -259,6 +259,7 @@ class Arrival:
             if resumption is not None:
                 summary = resumption.accept(path, summary)
             self._link.droppable = summary.droppable
+            self._link.reported_drop = summary.reported_drop
             progress_mark.clear(path)
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
@@ -281,8 +282,8 @@ class Arrival:
 
     def _check_log(self, path: Path, summary: Summary) -> None:
         """Raise StorageCorrupt if the log has lost its end. The rest can still be played as a separate game."""
-        if progress_mark.has_lost_entries(path):
-            if not progress_mark.is_rolled_back(path):
+        if (last_index := progress_mark.shortened_end(path)) is not None:
+            if last_index and not progress_mark.is_rolled_back(path):
                 saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)
                 progress_mark.set_rolled_back(path)
             raise StorageCorrupt(f"{path} has lost its latest entries")
@@ -298,7 +299,7 @@ class Arrival:
         if checked.world is not None:
             may_predate = summary is not None and summary.may_predate_constants
             loss = await self._options.extension.check_saved(checked.world, may_predate_constants=may_predate)
-        return Resumption(self._options, summary, checked.room, loss or checked.loss)
+        return Resumption(self._options, summary, checked._replace(loss=loss or checked.loss))
 
     def _new_slot(self, member: Member[RoomView], path: Path, summary: Summary, ticket: str | None) -> SaveSlot:
         summary = replace(summary, private_key=MemberInternals(member).private_key.hex())

@@ -21,7 +21,7 @@ from failover.rooms.rules.migration import describe_drops, state_digest
 from failover.rooms.rules.schema import Schema
 from failover.rooms.saved import Summary
 from failover.rooms.session.options import RoomOptions
-from failover.worlds import Loss
+from failover.rooms.session.saved_check import Checked
 
 log = player_logger()
 
@@ -29,7 +29,9 @@ log = player_logger()
 class Resumption:
     """A saved state, and what this program's types would lose of it. Raises WrongVersion for a likely rename."""
 
-    def __init__(self, options: RoomOptions, summary: Summary | None, room: RoomState, loss: Loss) -> None:
+    def __init__(self, options: RoomOptions, summary: Summary | None, checked: Checked) -> None:
+        room = checked.room
+        loss = checked.loss
         self._options = options
         self._room = room
         self._loss = loss
@@ -40,11 +42,15 @@ class Resumption:
         computers = sum(not each.is_guest for each in room.people)
         has_new_types = may_be_edit and (bool(last_types) or computers <= 1)
         self._is_edit = self._is_archived or has_new_types or room.version < options.schema.game.version
+        self._earlier_drop = checked.drop_index if may_be_edit else None
+        """A field that this program has only just gained, or regained, was not dropped from its game."""
         if loss.rename and may_be_edit:
             raise WrongVersion(loss.rename)
 
     def accept(self, path: Path, summary: Summary) -> Summary:
         """Archive the room if an edit will drop anything, and return the summary with which to open it."""
+        if self._earlier_drop is not None:
+            summary = replace(summary, reported_drop=self._earlier_drop)
         if not self._is_edit or not any(self._loss):
             return replace(summary, droppable="")
         if not self._is_archived:

@@ -111,6 +111,9 @@ class SaveSlot:
             saved.keep_earlier(source, self.path, self.summary, options.surroundings.entropy, last_index)
         except FailoverError as error:
             options.runtime.log_problem(logging.ERROR, f"cannot keep the earlier game: {error}")
+        else:
+            self.summary = replace(self.summary, reported_drop=last_index + 1)
+            self._is_written = saved.write_summary(self.path, self.summary)
 
     def delete(self) -> None:
         """Delete the room, once its member is closed."""

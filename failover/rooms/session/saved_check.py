@@ -28,6 +28,8 @@ class Checked(NamedTuple):
     world: SavedWorld | None
     """None before the first match."""
     loss: Loss
+    drop_index: int
+    """The index of `RoomView.last_drop`, or 0."""
 
 
 def check_saved(
@@ -58,7 +60,8 @@ def check_saved(
     if is_replayed:
         _back_up(path, machine.legacy.rejections)
     world = saved_world(machine.room, is_from_peer=is_from_peer) if machine.room.match else None
-    return Checked(machine.room, world, loss)
+    drop = machine.view().last_drop
+    return Checked(machine.room, world, loss, drop.index if drop else 0)
 
 
 def _unplayable(problem: str) -> WrongVersion:

@@ -1,5 +1,7 @@
 """A damaged save is named and kept, and its player gets the seat back as a new member. No one else does."""
 
+import sqlite3
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -200,6 +202,15 @@ async def test_a_log_that_has_lost_its_end_never_runs_again(party, names):
                 await party.open(game, "Ada", save_of("Ada", game))
         (earlier,) = saved_rooms(game, given_up=True)
         assert (await party.open(game, "Ada", earlier)).room.view.lines == ["Ada: kept"]
+
+
+async def test_a_log_that_has_lost_every_entry_is_replaced_without_an_earlier_copy(party):
+    ada, _, save = await match_without_ben(party)
+    with closing(sqlite3.connect(save.path)) as connection, connection:
+        connection.execute("DELETE FROM entry")
+    save.path.with_suffix(".mark").write_text("5")
+    ben = await party.open(FullDiary, "Ben", ada.room.code)
+    assert (ben.room.seat, saved_rooms(FullDiary, given_up=True)) == (1, [])
 
 
 async def test_a_full_game_names_a_missing_storage_file(party):

@@ -260,3 +260,11 @@ async def test_a_player_who_returns_to_a_game_that_has_lost_a_field_keeps_the_ea
     assert (await resume(party, current, ada)).room.view.gold == 0
     ada = await resume(party, current, Laptop(party.air), given_up=True)
     assert ada.room.view.gold == 50
+
+
+async def test_an_author_can_remove_a_field_and_add_it_again(party, copy):
+    (ada,) = await play(party, copy())
+    for game in (copy(NO_GOLD), copy(), copy()):
+        await ada.close()
+        ada = await resume(party, game, ada)
+        await ada.room.send(game.run, "world.turn += 1")

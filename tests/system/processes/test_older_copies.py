@@ -68,6 +68,21 @@ def test_the_game_from_before_a_released_host_dropped_a_field_is_kept(start):
     assert dig(start("gold", "Ada", "earlier")) == "Mine(turns=2, gold=2)"
 
 
+def test_a_host_that_quits_learns_on_its_return_what_its_released_successor_has_dropped(start):
+    ada = start("gold", "Ada")
+    ada.ask("room.start().result()")
+    ben = start("released", "Ben", ada.ticket())
+    assert dig(ada) == "Mine(turns=1, gold=1)"
+    ada.until("room.next_host_name == 'Ben'")
+    ada.close()
+    assert dig(ben) == "Mine(turns=2)"
+    ada = start("gold", "Ada", ben.ticket())
+    if "has dropped" not in ada.greeting:  # the room has opened as paused, before it reached the host
+        ada.until("'has dropped Mine.gold' in str(events)")
+    ada.close()
+    assert dig(start("gold", "Ada", "earlier")) == "Mine(turns=2, gold=2)"
+
+
 def test_a_released_member_with_the_same_edit_plays_on(start):
     ada = start("plain", "Ada")
     ada.ask("room.start().result()")
