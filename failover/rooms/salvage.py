@@ -51,7 +51,7 @@ def read_seat(schema: Schema, path: Path) -> Seat | None:
 
 
 def is_emptied(source: Storage | Path) -> bool:
-    """Return whether a storage belongs to no cluster. One with a summary did, and so has lost its contents."""
+    """Return whether a storage file belongs to no cluster. If it has a summary, it has lost its contents."""
     with closing(open_storage(source)) as storage:
         return storage.identity() is None or known_cluster(storage) is None
 
