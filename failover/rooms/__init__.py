@@ -32,7 +32,8 @@ imports only those above it:
     legacy/         protocol 1, for rooms from release 0.2.0
     machine.py      the state machine, which applies the changes on every member
     guests/         serves phones over HTTP; imported only by games that have guests
-    progress_mark.py  detects a saved room that has lost its latest entries
+    progress_mark.py
+                    detects a saved room that has lost its latest entries
     salvage.py      reads what is left of a damaged saved room
     saved.py        saved rooms in the user's data directory
     session/        opens, reopens and closes the member
