@@ -3,8 +3,6 @@
 The library has similar helpers, but they are private, and the game uses only the library's public API.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

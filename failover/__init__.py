@@ -42,8 +42,6 @@ messages.py form a layer between state/ and node/. tests/unit/repository/test_pa
 To follow a request through the layers, read docs/internals/architecture.md.
 """
 
-from __future__ import annotations
-
 import sys as _sys
 import typing as _typing
 

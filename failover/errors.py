@@ -27,8 +27,6 @@ FailoverError
 └── MalformedBytes          untrusted input is invalid; the library drops such input and counts the error
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 UnreachableCause = Literal[

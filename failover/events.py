@@ -7,8 +7,6 @@ or a `StopHost`: a newer one replaces the unread one. In addition, the queue hol
 An event can be out of date by the time it is read, so check `member.is_host` before acting as the host.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, fields
 from typing import Any, Literal
 

@@ -1,7 +1,6 @@
 """Distinct types for the ids and numbers that every package uses, and a decorator for value classes."""
 
-from __future__ import annotations
-
+import annotationlib
 import base64
 import dataclasses
 from functools import cache
@@ -69,7 +68,7 @@ def _define(cls: Any, *, is_hashable: bool) -> Any:
         cls.__bases__ == (object,)
         and not {"__init__", "__post_init__"} & vars(cls).keys()
         # `_: dataclasses.KW_ONLY` declares keyword-only fields, which `_plain_init` does not support.
-        and "_" not in cls.__annotations__
+        and "_" not in annotationlib.get_annotations(cls, format=annotationlib.Format.FORWARDREF)
         and not any(isinstance(value, dataclasses.Field) for value in vars(cls).values())
     )
     cls = dataclasses.dataclass(slots=True, init=not is_plain, eq=False, repr=False)(cls)

@@ -1,7 +1,5 @@
 """Closes registered file descriptors in forked children, which would otherwise keep locks and ports in use."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ Inside a room, only these records stay warnings. The others are logged at INFO, 
 mean through its own events.
 """
 
-from __future__ import annotations
-
 import logging
 
 _MARK = "is_for_players"

@@ -12,8 +12,6 @@ async with failover.start_member(Board(), storage="game.db", ticket=ticket) as m
     reply = await member.request(move)
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

@@ -4,8 +4,6 @@ See docs/internals/wire-format.md. `failover decode` prints the names of these c
 output, so renaming any of them changes that output.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Annotated
 

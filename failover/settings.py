@@ -1,7 +1,5 @@
 """A member's settings: immutable, validated on construction, and convertible to and from TOML."""
 
-from __future__ import annotations
-
 import dataclasses
 from dataclasses import dataclass, field
 from typing import Any, cast
@@ -14,11 +12,11 @@ BYTES_PER_S_MAX = 125_000_000
 READS = ("lease", "quorum")
 CONFIRM_WITHIN_MAX_S = 600.0
 _KINDS: dict[object, tuple[tuple[type, ...], str]] = {
-    "float": ((int, float), "a number"),
-    "int": ((int,), "an integer"),
-    "str": ((str,), "a string"),
-    "bool": ((bool,), "true or false"),
-    "bool | None": ((bool,), "true or false"),
+    float: ((int, float), "a number"),
+    int: ((int,), "an integer"),
+    str: ((str,), "a string"),
+    bool: ((bool,), "true or false"),
+    bool | None: ((bool,), "true or false"),
 }
 """Maps each field type to the TOML value types that it accepts and to a description for error messages."""
 

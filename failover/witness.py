@@ -8,8 +8,6 @@ lease. It stores the log and the latest snapshot, but ignores the application's 
 host and sends no application requests.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager

@@ -4,8 +4,6 @@ Without options, this runs ruff, mypy and the quick tests, which need only what 
 to pytest, for example `tests/unit -k storage`.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Isolates the tests, seeds every source of randomness, and provides the fixtures that all folders share."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import os

@@ -4,8 +4,6 @@ A tier is a sequence of stages. A member that gets no CPU time for 0.8 s is cons
 work shares a stage with tests in real time only at idle priority.
 """
 
-from __future__ import annotations
-
 import os
 
 Command = tuple[str, ...]

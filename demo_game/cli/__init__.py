@@ -4,8 +4,6 @@ Every option has a useful default. After an error, the program prints one line t
 a nonzero status.
 """
 
-from __future__ import annotations
-
 import io
 import sys
 from importlib import import_module

@@ -1,7 +1,5 @@
 """The commands for replay files: `demo-game verify` and `demo-game replay`."""
 
-from __future__ import annotations
-
 import sys
 from itertools import combinations
 from pathlib import Path

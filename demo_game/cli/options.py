@@ -1,7 +1,5 @@
 """Options shared by several `demo-game` commands, and the logic for reading a ticket."""
 
-from __future__ import annotations
-
 import codecs
 import logging
 import os

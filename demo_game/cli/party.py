@@ -1,7 +1,5 @@
 """The `demo-game party` command."""
 
-from __future__ import annotations
-
 from importlib.util import find_spec
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The hidden `demo-game reap` command, which the showcase starts."""
 
-from __future__ import annotations
-
 import click
 
 from demo_game.showcase.reaper import reap_players

@@ -1,7 +1,5 @@
 """The `demo-game showcase` command. It uses windows if a display is available, and text otherwise."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from pathlib import Path

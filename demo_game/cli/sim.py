@@ -1,7 +1,5 @@
 """The `demo-game sim` command, which measures game balance with simulated bot games."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

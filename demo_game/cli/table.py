@@ -1,7 +1,5 @@
 """The commands that play a game: `demo-game host`, `join`, `bot` and `solo`."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """The `demo-game witness` command: `failover witness` for a single game, with Hexhold's options."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

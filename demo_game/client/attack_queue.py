@@ -5,8 +5,6 @@ let the window show each move rather than only the last. If drawing falls behind
 moves are dropped.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tracks calls to the member's thread, and passes their results to the front end's thread."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from concurrent.futures import Future

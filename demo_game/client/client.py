@@ -4,8 +4,6 @@ The member runs in its own thread, together with the `_serve` task. A front end 
 wakes it, reads the properties, and calls the methods for the player's actions. None of them blocks.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The settings for creating, joining or resuming a game."""
 
-from __future__ import annotations
-
 import ipaddress
 import math
 import os

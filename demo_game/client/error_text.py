@@ -1,7 +1,5 @@
 """Words errors for players."""
 
-from __future__ import annotations
-
 import failover
 from demo_game.play.join_errors import explain_unreachable
 from demo_game.play.network_text import IN_SETTINGS

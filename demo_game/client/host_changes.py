@@ -6,8 +6,6 @@ the dice that the next attack will roll.
 This module does not read a clock: callers pass in the current time.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Simulates a host crash for the "Crash the host" button, which `--dev` enables."""
 
-from __future__ import annotations
-
 import os
 import signal
 

@@ -1,7 +1,5 @@
 """Saves the recorded game in a background thread, so that a slow disk stalls neither the host nor the window."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor

@@ -4,8 +4,6 @@ This runs in the member's thread, so that a slow front end delays neither the st
 which the showcase measures a host migration.
 """
 
-from __future__ import annotations
-
 import math
 import secrets
 from collections.abc import Callable

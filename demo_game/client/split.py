@@ -5,8 +5,6 @@ into the other's game by itself. The game is *split* if that would discard moves
 One side must then give up its game with `Member.rejoin`.
 """
 
-from __future__ import annotations
-
 import failover
 from demo_game.play.host_change_text import NOT_SPLIT, list_names
 

@@ -1,7 +1,5 @@
 """Cleans and compares the text that players type."""
 
-from __future__ import annotations
-
 import unicodedata
 
 JOINERS = "\u200c\u200d"

@@ -4,8 +4,6 @@ Almost any bytes are valid in every code page, and a few questions are too littl
 guess another: a file that is evidently garbled is refused, and for any other, the user gets a line to check.
 """
 
-from __future__ import annotations
-
 import re
 
 GARBLED_SHARE = 0.25

@@ -4,8 +4,6 @@ Every phone receives the whole lobby with each change, so the deck is compressed
 the questions from a casual glance at the traffic.
 """
 
-from __future__ import annotations
-
 import base64
 import zlib
 

@@ -1,7 +1,5 @@
 """Creates, joins or resumes the room of a shared screen."""
 
-from __future__ import annotations
-
 import socket
 import time
 from contextlib import suppress

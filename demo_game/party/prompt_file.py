@@ -1,7 +1,5 @@
 """Reads a group's own prompts from a text file, whichever editor or system has saved it."""
 
-from __future__ import annotations
-
 import codecs
 import re
 from collections.abc import Callable

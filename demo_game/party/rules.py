@@ -4,8 +4,6 @@ Screens of the first release can share the room, so `answer`, `vote` and `next_s
 rejects a move that has any other parameters than its own, even if they have defaults.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from demo_game.party import deck

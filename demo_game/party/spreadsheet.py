@@ -1,7 +1,5 @@
 """Recognizes the text that a spreadsheet exports. Typed questions also have commas and quotes, and keep them."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

@@ -4,8 +4,6 @@ Screens of the first release can share the room. They ignore the fields that the
 the match when they become the host. The default of each such field therefore describes how that release plays.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal
 

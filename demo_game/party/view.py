@@ -1,7 +1,5 @@
 """What a screen or a phone may show of a match."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from demo_game.party.state import ROUNDS, Match, Step

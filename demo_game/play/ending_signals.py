@@ -1,7 +1,5 @@
 """The signals that request a shutdown: Ctrl+C, SIGTERM and a closed terminal."""
 
-from __future__ import annotations
-
 import ctypes
 import signal
 import sys

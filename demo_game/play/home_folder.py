@@ -3,8 +3,6 @@
 This module does not import `failover`, so that the main menu can open before the library has loaded.
 """
 
-from __future__ import annotations
-
 import secrets
 from contextlib import suppress
 from pathlib import Path

@@ -5,8 +5,6 @@ and the current time. Simple loops call these functions and propose the commands
 a new host continues where the old host stopped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ crash. The file is not synced to disk, because only the tests and the showcase r
 Timestamps come from `time.perf_counter`, a clock that all processes on a computer share.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 import time

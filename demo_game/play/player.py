@@ -1,7 +1,5 @@
 """A player's share of the random seed, and the choice of the commands that are sent without their input."""
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Two threads use the recording. The thread that applies log entries appends to it
 A reader holds the lock only long enough to copy the recording into an immutable `Replay`.
 """
 
-from __future__ import annotations
-
 import threading
 from dataclasses import dataclass, field
 from typing import Final

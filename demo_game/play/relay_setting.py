@@ -1,7 +1,5 @@
 """Validates the relay that a player has entered, and hides its access key for display."""
 
-from __future__ import annotations
-
 import re
 
 HIDDEN = "•"

@@ -1,7 +1,5 @@
 """Computes each player's statistics from a replay: attacks, odds, reinforcements and lost territories."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Summarizes a replay for the list of replays: its players, its result and a state for the thumbnail."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from demo_game.replay.replay import Replay, tables

@@ -11,8 +11,6 @@ The file is not signed, so a forger can recompute all the checksums. Only a comp
 reveals such a forgery.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import secrets

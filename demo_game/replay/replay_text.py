@@ -1,7 +1,5 @@
 """Formats a replay as a transcript of attacks, turns, host migrations and chat messages. Does no I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from demo_game.replay.replay import Entry, Replay, tables

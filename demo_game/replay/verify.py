@@ -6,8 +6,6 @@ a forger can recompute every hash. To detect a forged file, use `compare` to che
 file.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import zip_longest
 

@@ -4,8 +4,6 @@ The games are numbered consecutively, and each game's random seed is derived fro
 reproducible.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

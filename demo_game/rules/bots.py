@@ -7,8 +7,6 @@ measures the win rates.
 Probabilities are integers from 0 to 10,000, because floating-point results can differ between computers.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from functools import lru_cache
 

@@ -19,8 +19,6 @@ every field.
 Decoding raises `Malformed`, and no other exception, for any input that `encode` could not have produced.
 """
 
-from __future__ import annotations
-
 import struct
 import types
 import typing

@@ -7,8 +7,6 @@ Hexes are pointy-topped, and odd rows are shifted half a cell to the right. A ce
 column`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache

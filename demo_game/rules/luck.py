@@ -11,8 +11,6 @@ player must pick a nonce without knowing the other nonces, so no player can choo
 Every member knows the seed. A modified client can therefore predict the rolls, but cannot change them.
 """
 
-from __future__ import annotations
-
 import hashlib
 from dataclasses import dataclass
 

@@ -4,8 +4,6 @@ The eight seat colors stay distinguishable under the three common kinds of color
 grayscale, so a seat's color is always shown together with its symbol (glyph).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 Colour = tuple[int, int, int]

@@ -4,8 +4,6 @@ The game uses these two checks to cut long endgames short. Their thresholds were
 see docs/contributing/hexhold-design.md.
 """
 
-from __future__ import annotations
-
 from demo_game.rules import rules
 from demo_game.rules.rules import Position
 

@@ -11,8 +11,6 @@ The last player left on the map wins. If several players survive the final round
 territories wins.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, replace

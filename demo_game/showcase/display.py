@@ -1,7 +1,5 @@
 """The showcase's text output: a live board in a terminal, or plain lines when the output is redirected."""
 
-from __future__ import annotations
-
 import time
 from types import TracebackType
 from typing import Protocol, Self

@@ -1,7 +1,5 @@
 """The showcase's measurements: the final results, and the running totals shown while it runs."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Manages the showcase's player processes: starts, kills, restarts and stops them, and follows their journals."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import threading

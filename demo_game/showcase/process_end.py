@@ -4,8 +4,6 @@ On Windows, stopping a process reliably depends on how it was started. The proce
 must bypass the virtual environment's launcher.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -4,8 +4,6 @@ This takes a separate process, because a player that the showcase has frozen can
 The reaper reads the showcase's folder from a pipe, which ends when the showcase exits for any reason.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

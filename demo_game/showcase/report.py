@@ -4,8 +4,6 @@ The checks cover the clock, storage and networking. The network checks use only 
 contains no names, addresses or keys, not even in the error messages that it quotes.
 """
 
-from __future__ import annotations
-
 import getpass
 import importlib.metadata
 import os

@@ -8,8 +8,6 @@ The showcase's own process does not take part in the game. It reads the journal 
 displayed game and all measurements come from those journals.
 """
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 import threading

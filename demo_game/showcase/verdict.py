@@ -4,8 +4,6 @@ The functions in this module do no I/O. Their input is the journal records, whic
 `play.player`.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

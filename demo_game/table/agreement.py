@@ -10,8 +10,6 @@ second.
 This comparison is only for display. The library runs its own check, and emits `StateDiverged` on a mismatch.
 """
 
-from __future__ import annotations
-
 import struct
 from collections import deque
 

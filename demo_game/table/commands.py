@@ -9,8 +9,6 @@ of attacks already made in that turn. If a move arrives late or twice, these num
 state, and the move is refused.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final

@@ -5,8 +5,6 @@ and start the game. Only the player who created the table may kick other players
 host has that right instead.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from demo_game.rules import luck, rules

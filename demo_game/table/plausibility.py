@@ -5,8 +5,6 @@ state could also hide terminal escape codes in player names. The checks never re
 itself produced.
 """
 
-from __future__ import annotations
-
 from demo_game.rules import rules
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES

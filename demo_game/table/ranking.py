@@ -1,7 +1,5 @@
 """The final ranking of a finished game, including the eliminated players."""
 
-from __future__ import annotations
-
 from demo_game.rules import rules
 from demo_game.table.table import Table
 

@@ -10,8 +10,6 @@ The code in this module is deterministic. It never reads a clock, generates rand
 iteration order of a set.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

@@ -11,8 +11,6 @@ Each new host also increments the counter `Clock.epoch`. A timer command is vali
 current value. A late timeout from the old host is therefore refused.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from demo_game.rules import prospects, rules

@@ -8,8 +8,6 @@ different shades of the owner's color. The center of each territory shows the ow
 dice.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import lru_cache
 

@@ -6,8 +6,6 @@ alone (continue without missing players), wait (keep waiting for them),
 rejoin (after a split, give up this game and join the other), quit
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import threading

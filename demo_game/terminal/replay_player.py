@@ -1,7 +1,5 @@
 """Plays replays in a terminal, either as an animated board or as a transcript."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The main loop of the front ends that have no window, and the simplest of them: the automatic player."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from queue import Empty, SimpleQueue

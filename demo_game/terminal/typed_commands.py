@@ -1,7 +1,5 @@
 """Parses the lines that a player types in the terminal into game commands."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from demo_game.rules import rules

@@ -1,7 +1,5 @@
 """Alerts the player through the taskbar or dock when the window is in the background."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from typing import Any

@@ -4,8 +4,6 @@ AppKit calls `exit` unless the application's delegate objects, and pyglet's dele
 would then never return, and no cleanup would run.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 

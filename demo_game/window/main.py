@@ -1,7 +1,5 @@
 """The pyglet window, which forwards input events to `Game` and draws the frames that `Game` lays out."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """MkDocs hooks that add the pages outside docs/ and build the navigation from docs/README.md."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`failover init`, `run` and `member`: create and run a highly available service on a few machines."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import shlex

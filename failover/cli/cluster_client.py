@@ -1,7 +1,5 @@
 """`failover get`, `put` and the other commands that call a cluster member's HTTP API."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

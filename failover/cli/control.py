@@ -1,7 +1,5 @@
 """The commands that control where and whether a service runs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from urllib.parse import quote
 

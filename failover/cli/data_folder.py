@@ -1,7 +1,5 @@
 """The default folder for the storage files that the `failover` subcommands create."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import platformdirs

@@ -1,7 +1,5 @@
 """Describes a captured datagram as JSON-compatible data: its contents, or why it cannot be decoded."""
 
-from __future__ import annotations
-
 import dataclasses
 from enum import Enum
 from typing import Any

@@ -1,7 +1,5 @@
 """`failover decode FILE`: prints the messages in a packet capture, decrypting them with a key log if needed."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

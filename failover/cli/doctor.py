@@ -1,7 +1,5 @@
 """`failover doctor`: checks this computer's network, and explains how to play on it."""
 
-from __future__ import annotations
-
 import os
 import textwrap
 

@@ -1,7 +1,5 @@
 """Takes the network measurements for `failover doctor`. `doctor_report` interprets them."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Sequence

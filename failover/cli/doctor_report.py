@@ -1,7 +1,5 @@
 """Turns the measurements of `failover doctor` into one line per check, and into advice for a player."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from itertools import combinations
 from typing import NamedTuple

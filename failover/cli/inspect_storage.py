@@ -1,7 +1,5 @@
 """`failover inspect FILE`: prints a human-readable summary of a storage file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

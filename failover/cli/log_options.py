@@ -1,7 +1,5 @@
 """Logging options (level, destination and format) shared by the long-running commands."""
 
-from __future__ import annotations
-
 import io
 import json
 import logging

@@ -4,8 +4,6 @@ Each error is one line that explains how to fix the problem. The exit status is 
 usage.
 """
 
-from __future__ import annotations
-
 import io
 import keyword
 import sys

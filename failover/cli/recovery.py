@@ -1,7 +1,5 @@
 """`failover backup`, `restore`, `recover` and `remove`: commands that protect and repair a service's cluster."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """`failover relay`: a public server through which players behind NATs find and reach each other."""
 
-from __future__ import annotations
-
 import logging
 import os
 import signal

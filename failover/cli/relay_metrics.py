@@ -1,7 +1,5 @@
 """Serves the Prometheus metrics of `failover relay`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from prometheus_client import CollectorRegistry, ProcessCollector, start_http_server

@@ -1,7 +1,5 @@
 """`failover sidecar`: runs a member in a separate process for a game that is not written in Python."""
 
-from __future__ import annotations
-
 import json
 import os
 import secrets

@@ -1,7 +1,5 @@
 """`failover status`: reports on the service and its machines."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

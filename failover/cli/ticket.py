@@ -1,7 +1,5 @@
 """`failover ticket`: prints a ticket's contents, omitting its secrets."""
 
-from __future__ import annotations
-
 import sys
 from datetime import UTC, datetime
 from typing import BinaryIO

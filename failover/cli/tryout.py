@@ -1,7 +1,5 @@
 """`failover try`: runs several players of a game in one room. `failover.rooms.tryout` is the players' side."""
 
-from __future__ import annotations
-
 import os
 import queue
 import signal

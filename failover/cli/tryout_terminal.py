@@ -1,7 +1,5 @@
 """The terminal of `failover try`: reads single keys, and keeps a half-typed line below the players' output."""
 
-from __future__ import annotations
-
 import codecs
 import ctypes
 import re

@@ -1,7 +1,5 @@
 """Turns the event streams of successive `GET /kv?watch` requests into one sequence of changes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """`failover witness`: provides a third voter for two-player games, from a computer that is always on."""
 
-from __future__ import annotations
-
 import logging
 import os
 import re

@@ -5,8 +5,6 @@ logged, and the witnesses for the other games keep running. A storage file that 
 never deleted.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress

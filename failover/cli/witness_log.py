@@ -6,8 +6,6 @@ terminal control characters in them.
 Output is rate-limited so that it cannot fill up a server's system journal, which other programs also need.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NoReturn
 

@@ -5,8 +5,6 @@ three sources: existing storage files in the folder, tickets on the command line
 added to the `tickets` subfolder.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path

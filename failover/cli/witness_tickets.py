@@ -4,8 +4,6 @@ Tickets are secret and are never printed, even in part. A ticket file is read af
 `SETTLE_S` seconds. If the ticket works, the file is deleted. Otherwise, the file is renamed to `*.refused`.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress

@@ -6,8 +6,6 @@ The codec enforces the limits when it decodes a message. For example:
     seat: Annotated[int, Range(0, 9)]
 """
 
-from __future__ import annotations
-
 from failover.errors import UsageError
 from failover.ids import immutable
 

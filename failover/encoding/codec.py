@@ -8,8 +8,6 @@ have exploited CBOR features such as shared references (CVE-2025-68131), deep ne
 with colliding hashes.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

@@ -16,8 +16,6 @@ Fields can have the following types:
 - `Annotated[..., MaxSize(n)]` and `Annotated[..., Range(a, b)]`
 """
 
-from __future__ import annotations
-
 import dataclasses
 import sys
 import types

@@ -7,8 +7,6 @@ This module defines its own character ranges instead of using `unicodedata`, who
 versions.
 """
 
-from __future__ import annotations
-
 _CONTROLS = (
     (0x0000, 0x001F),  # ASCII controls, including line breaks and terminal escapes
     (0x007F, 0x009F),

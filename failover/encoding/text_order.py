@@ -1,7 +1,5 @@
 """Prepares right-to-left text for pygame and pyglet, which draw every line from left to right."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from functools import cache

@@ -1,7 +1,5 @@
 """Chooses the IPv4 address for a game's own sockets, although the members may be connected over IPv6."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Address, IPv6Address
 

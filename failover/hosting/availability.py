@@ -4,8 +4,6 @@ Such a program publishes that in its `Status`. The role thus never goes to a pro
 no better, and the other players can see what they are waiting for. All of this is policy, and cannot lose a save.
 """
 
-from __future__ import annotations
-
 import errno
 from contextlib import suppress
 

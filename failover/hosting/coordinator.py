@@ -1,7 +1,5 @@
 """Coordinates the room with an in-process server, which the program starts and stops by itself."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

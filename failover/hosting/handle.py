@@ -1,7 +1,5 @@
 """`Hosting`: the handle of a program that has its own server."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import deque

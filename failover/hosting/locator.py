@@ -1,7 +1,5 @@
 """Tracks the address of the host, and decides when the game's client must connect again."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass

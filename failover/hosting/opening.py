@@ -1,7 +1,5 @@
 """The functions that create, join, resume and list games with their own server."""
 
-from __future__ import annotations
-
 import functools
 import inspect
 import math

@@ -4,8 +4,6 @@ A save enters the log only through the `Host` of its own period, and so under th
 either commits it before the next host starts, or never. Nothing is forwarded to another host, or retried there.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from contextlib import suppress

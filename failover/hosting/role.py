@@ -1,7 +1,5 @@
 """This computer's periods as host, for both kinds of server, and what the program's threads read about them."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ One save is in flight at a time, and each newer one replaces the one that waits 
 builds no backlog. The queue's owner calls `take` at `due_at`, commits the save, and calls `confirm`.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The `Hosting` of a game whose server the library runs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, NoReturn
 

@@ -4,8 +4,6 @@ Only the reaction to an error differs, and that is up to the caller: an in-proce
 with a warning, whereas a script is ended.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Callable, Sequence

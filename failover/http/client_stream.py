@@ -4,8 +4,6 @@ Noticing a disconnect requires a background task that reads ahead. That task mak
 so it starts only when a handler on the connection first asks about the client.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

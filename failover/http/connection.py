@@ -1,7 +1,5 @@
 """Serves one HTTP connection: handles its requests one at a time, with a timeout on every wait."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Limits the number of concurrent HTTP connections without locking out health checks."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import replace

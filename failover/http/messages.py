@@ -1,7 +1,5 @@
 """The requests and responses that pass between a connection and the handlers."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ The server does not use h11 to write responses. Responses have only a few fixed 
 faster. Speed matters because the same event loop sends the member's heartbeats.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

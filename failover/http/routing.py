@@ -1,7 +1,5 @@
 """Finds the route that matches a request."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import Protocol

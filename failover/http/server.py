@@ -1,7 +1,5 @@
 """Listens on a TCP port and serves a site there."""
 
-from __future__ import annotations
-
 import errno
 import ssl
 

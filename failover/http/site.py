@@ -1,7 +1,5 @@
 """`Site`: what an HTTP server serves on one port."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 

@@ -20,8 +20,6 @@ These modules use the library through its public API, like any application. See
 docs/low-level/built-in-state-machines.md for examples.
 """
 
-from __future__ import annotations
-
 from failover.machines.changes import Full, NotHeld
 from failover.machines.coding import PLAIN, RAW, TEXT, Codec
 from failover.machines.dictionary import Dictionary, Draft, Watch, open_dictionary

@@ -7,8 +7,6 @@ Every view holds a reference to the registry, and the latest view is available a
 a `Queue` can therefore reach the registry and add its own callback.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -3,8 +3,6 @@
 Each chunk takes well under 5 ms to produce, so that taking a snapshot does not stall the member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from failover import MalformedBytes

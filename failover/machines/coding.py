@@ -5,8 +5,6 @@ It runs only when the application reads or writes a value, and never in the dict
 method. An undecodable value therefore cannot crash these state machines or make their replicas diverge.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 from typing import Any, NoReturn, Protocol

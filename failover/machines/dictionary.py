@@ -9,8 +9,6 @@ reading the writes of other members, call `Dictionary.latest`.
         print(board["a"])
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from contextlib import asynccontextmanager
 from typing import Any, cast

@@ -5,8 +5,6 @@ given value, or be absent) and a list of writes (set or delete a key). `set`, `d
 single-key transactions.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -7,8 +7,6 @@ Reads return immediately, writes return futures, and changes are fetched with `W
         print(board["a"])
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
 from contextlib import contextmanager

@@ -13,8 +13,6 @@ task keeps this process from timing out. The task also removes consumers that ha
             send(item.value)
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress

@@ -12,8 +12,6 @@ A consumer is removed when it times out or unregisters, or when its member resta
 consumer's items then return to their original positions in the queue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 import failover

@@ -1,7 +1,5 @@
 """Writes and reads snapshots of the replicated queue's state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from failover.machines.chunks import ChunkReader, in_chunks

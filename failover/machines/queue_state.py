@@ -1,7 +1,5 @@
 """The replicated queue's data structures, and the read-only view of them that applications use."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from failover.machines.changes import Listeners

@@ -7,8 +7,6 @@ with failover.machines.start_queue(storage="jobs.db", create=True) as queue:
     queue.done(item).result(10)
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager

@@ -11,8 +11,6 @@ class Coins(Rules):
 left = PLAIN.decode(await member.request(PLAIN.encode({"take": 2})))
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 from collections.abc import Iterable, Iterator

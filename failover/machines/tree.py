@@ -8,8 +8,6 @@ The tree's shape depends on the order of insertions and deletions, but its conte
 and snapshots must therefore be computed from the contents only.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Network addresses: an IP address in canonical form and a port. `host_names` handles DNS names."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterable
 from functools import lru_cache

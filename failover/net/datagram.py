@@ -1,7 +1,5 @@
 """The types, header bytes and size limits of datagrams."""
 
-from __future__ import annotations
-
 TYPE_DATA = 4
 TYPE_EXIT_NOTICE = 5
 VERSION = 1

@@ -7,8 +7,6 @@ If a frame has an unknown type, the receiver cannot tell where that frame ends. 
 the rest of the datagram.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from struct import Struct, error
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Host names with a port, for addresses that may change. `node/discovery/dns_cache.py` resolves them."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from functools import lru_cache

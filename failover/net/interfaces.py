@@ -1,7 +1,5 @@
 """Lists the addresses of this computer's network interfaces."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 import socket

@@ -7,8 +7,6 @@ Some parameter values come from published sources, and the rest are our own choi
 docs/network/debugging.md for the origin of each value.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from failover.errors import BadSettings

@@ -1,7 +1,5 @@
 """Logs every message that a member sends or receives to the `failover.messages` logger, at a level below DEBUG."""
 
-from __future__ import annotations
-
 import logging
 
 from failover.ids import MemberId, short

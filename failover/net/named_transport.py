@@ -7,8 +7,6 @@ address in the private IPv6 range fd00::/8. Names can then be used wherever addr
 and the rest of the library needs no special case.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import logging
 from collections import Counter, deque

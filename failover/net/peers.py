@@ -4,8 +4,6 @@ The main loop calls `datagram_received` for each datagram, `tick` when the clock
 any time. Outgoing datagrams go to the `transmit` callback, and incoming messages are appended to the inboxes.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from types import MappingProxyType

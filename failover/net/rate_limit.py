@@ -1,7 +1,5 @@
 """A token bucket for rate limiting."""
 
-from __future__ import annotations
-
 
 class TokenBucket:
     """A token bucket that starts full, holds up to `burst` tokens and refills at `rate` tokens per second."""

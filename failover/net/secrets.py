@@ -1,7 +1,5 @@
 """The keys that all members share, and those with which a joiner connects."""
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from failover.encoding.bounds import MaxSize, Range

@@ -1,7 +1,5 @@
 """Settings for packet capture and network fault injection. All of them are off by default."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from failover.errors import BadSettings

@@ -8,8 +8,6 @@ unreachable networks and firewall rejections. Windows reports some network error
 10054, 10052 and 10040). Those errors are also counted rather than raised.
 """
 
-from __future__ import annotations
-
 import errno
 import ipaddress
 import socket

@@ -6,8 +6,6 @@ mode of QR codes, which gives a smaller code than base64. Anyone with a ticket c
 one.
 """
 
-from __future__ import annotations
-
 import base64
 import ipaddress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Creates the components of one running member, in the order of their dependencies."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import fields, replace
 

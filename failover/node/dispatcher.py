@@ -1,7 +1,5 @@
 """Applies committed log entries, and routes the Raft engine's other output to a member's components."""
 
-from __future__ import annotations
-
 import logging
 from functools import partial
 

@@ -15,8 +15,6 @@ its identity, and it never changes the membership. Sending the secrets grants no
 computer that knows the group's secret can join the cluster.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from dataclasses import dataclass

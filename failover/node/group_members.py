@@ -3,8 +3,6 @@
 It admits computers that start late, and removes members that have been replaced.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import NoReturn
 

@@ -3,8 +3,6 @@
 Use it only in the member's trio loop, unless a method allows any thread. Those read under the engine's lock.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager

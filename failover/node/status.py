@@ -1,7 +1,5 @@
 """The immutable report that `Member.status()` returns, for diagnostics and tests."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 

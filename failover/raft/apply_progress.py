@@ -5,8 +5,6 @@
     snapshot_index <= applied_index <= handed_out <= commit_index
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

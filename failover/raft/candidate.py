@@ -18,8 +18,6 @@ member does so only once per term, because the better candidate might be unable 
 otherwise block every other campaign forever.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

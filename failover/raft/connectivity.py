@@ -6,8 +6,6 @@ depend on a third member to relay their traffic, and the failure of that member 
 The results are used to select voters and to report the status. Safety never depends on them.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from itertools import combinations
 

@@ -18,8 +18,6 @@ Every input method first checks whether the leader's lease has expired. A host t
 therefore stops hosting before it does anything else.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import assert_never

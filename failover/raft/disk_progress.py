@@ -9,8 +9,6 @@ lowers the index that each pending write has recorded. (In etcd's asynchronous s
 as the ABA problem.)
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ The caller makes no decisions. It performs the actions in the order of the field
 completion to the core (`Core.on_stored`, `Core.on_applied` and so on).
 """
 
-from __future__ import annotations
-
 from dataclasses import field
 from enum import Enum
 

@@ -3,8 +3,6 @@
 Each round is a new object, so a response to an earlier round cannot be counted for a later one.
 """
 
-from __future__ import annotations
-
 import math
 from enum import Enum
 

@@ -1,7 +1,5 @@
 """Running estimates for adaptive timeouts: a smoothed round-trip time, and a maximum that decays over time."""
 
-from __future__ import annotations
-
 import math
 
 

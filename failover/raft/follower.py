@@ -5,8 +5,6 @@ leader's log, and never lets an old message lower an index. It buffers an append
 the missing entries have arrived.
 """
 
-from __future__ import annotations
-
 import math
 from hashlib import sha256
 

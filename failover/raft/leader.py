@@ -27,8 +27,6 @@ not ready within a few round trips, the winner hosts after all. It commits nothi
   so a fitter voter that cannot win an election does not keep the game without a host.
 """
 
-from __future__ import annotations
-
 import math
 
 from failover.ids import LogIndex, MemberId, mutable

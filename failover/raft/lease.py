@@ -34,8 +34,6 @@ been elected. A release therefore cancels every promise made in its term or earl
 restarted member has forgotten. A release never cancels a promise made in a later term.
 """
 
-from __future__ import annotations
-
 import math
 
 from failover.ids import MemberId, Term

@@ -12,8 +12,6 @@ No method takes time proportional to the length of the log. The amortized cost o
 number of deleted entries.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Iterable, Sequence
 from itertools import accumulate

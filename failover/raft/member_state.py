@@ -3,8 +3,6 @@
 State that only one of these roles needs lives in that role's object.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 

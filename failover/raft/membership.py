@@ -30,8 +30,6 @@ in its own term. That method also refuses a change that would remove the leader'
 lease.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from functools import cached_property

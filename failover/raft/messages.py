@@ -4,8 +4,6 @@ Every message carries the sender's term. The sender's identity comes from the en
 the wire format, and the codec enforces the bounds of each type.
 """
 
-from __future__ import annotations
-
 from failover.errors import require
 from failover.ids import LogIndex, MemberId, Term, immutable
 from failover.raft.membership import Membership

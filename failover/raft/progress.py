@@ -11,8 +11,6 @@ As in etcd's raft, replication to a follower is in one of three states:
 - SNAPSHOT: the leader waits for a snapshot transfer to finish.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable

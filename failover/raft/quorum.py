@@ -1,7 +1,5 @@
 """The arithmetic of majorities."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from failover.ids import MemberId

@@ -8,8 +8,6 @@ heartbeat might have been sent before the leader was deposed (etcd-io/etcd#20418
 of heartbeats therefore wait, and the next round confirms all of those reads together.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 

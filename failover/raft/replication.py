@@ -1,7 +1,5 @@
 """The leader's side of log replication: what to send, and what is committed (Raft paper, §5.3, 5.4.2)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Hashable
 

@@ -1,7 +1,5 @@
 """Immutable descriptions of the core's state, which any thread may keep and read."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Hashable, Mapping
 from enum import Enum
 from typing import NamedTuple

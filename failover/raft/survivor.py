@@ -23,8 +23,6 @@ has committed nothing alone, and Y may safely continue instead.
 The proof never shortens a promise. That is the job of a release (see `lease.py`).
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Protocol
 

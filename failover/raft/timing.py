@@ -3,8 +3,6 @@
 The values are validated on construction. `Settings` provides presets for common networks.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Final

@@ -1,7 +1,5 @@
 """Cleans the codes, tickets and names that players type, and compares them with known ones."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 

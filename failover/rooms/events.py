@@ -1,7 +1,5 @@
 """The events that `Room.poll` returns. `str(event)` is a sentence that you can show to the player."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, Self
 

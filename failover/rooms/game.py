@@ -1,7 +1,5 @@
 """The classes and decorators with which an author writes a game's rules."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """`LocalRoom`: a room for unit tests, with no network, no files and a manual clock."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Concatenate, cast
 

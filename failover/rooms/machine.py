@@ -3,8 +3,6 @@
 Until a room's first change, its log entries are commands of protocol 1, which go to `LegacyReferee` instead.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from collections.abc import Iterable, Iterator

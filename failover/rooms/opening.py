@@ -1,7 +1,5 @@
 """The functions that create, join, resume and list rooms."""
 
-from __future__ import annotations
-
 import sys
 import typing
 from collections.abc import AsyncIterator, Callable, Sequence

@@ -4,8 +4,6 @@ A game with its own server is a room whose state is the saved world, and whose r
 with the first save. The room supplies the seats, the saved games and the handling of pauses and splits.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 import re

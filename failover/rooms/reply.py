@@ -1,7 +1,5 @@
 """A future that plain code, trio and asyncio can all wait for."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import Future

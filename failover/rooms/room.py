@@ -1,7 +1,5 @@
 """`Room`: a player's handle on a running game."""
 
-from __future__ import annotations
-
 import io
 import math
 import threading

@@ -12,8 +12,6 @@ A game that the player gave up is an archive, `NAME.db.*.archive`. It outlasts t
 summary, and becomes a room of its own when it is resumed.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -17,8 +17,6 @@ saved rooms, and these marker files for each player, which the command deletes w
 While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import AsyncIterator, Iterator, Sequence

@@ -21,8 +21,6 @@ The API itself is in `failover.http.member_api`, and the state machine in `failo
 Requires the `service` extra: `pip install 'failover[service]'`. For the API, see docs/services/http-api.md.
 """
 
-from __future__ import annotations
-
 from failover.machines.service.state import ServiceMachine, ServiceView, dictionary_of, queue_of
 from failover.service.monitor import serve_monitor
 from failover.service.server import serve_http

@@ -3,8 +3,6 @@
 A health check either runs another program or sends an HTTP request.
 """
 
-from __future__ import annotations
-
 import subprocess
 import urllib.request
 from functools import partial

@@ -3,8 +3,6 @@
 The file is copied unchanged to every computer.
 """
 
-from __future__ import annotations
-
 import base64
 import tomllib
 from collections.abc import Mapping

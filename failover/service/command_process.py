@@ -4,8 +4,6 @@ The member and the supervisor watch each other. The supervisor kills the command
 deadline, and the member kills the command if the supervisor stops confirming it.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import socket

@@ -1,7 +1,5 @@
 """Keeps the user's command running and healthy while this member is the host, for `failover run`."""
 
-from __future__ import annotations
-
 import logging
 import math
 import shlex

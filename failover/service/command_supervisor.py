@@ -27,8 +27,6 @@ It exchanges one-line messages with its parent, the member's process, over the s
               ended 0         the command's exit status; none of its processes remain
 """
 
-from __future__ import annotations
-
 import ctypes
 import math
 import os

@@ -5,8 +5,6 @@ hands over to a voter that can. The rule affects only availability, because the 
 running at once.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ Joining can take arbitrarily long, because it needs a majority of the machines. 
 orchestrator would restart the machine in the meantime, and an administrator could not ask what it is waiting for.
 """
 
-from __future__ import annotations
-
 from failover.http.member_api.app_state import AppState
 from failover.http.member_api.auth import Access, Auth
 from failover.http.member_api.log_stream import LogStream

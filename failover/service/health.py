@@ -1,7 +1,5 @@
 """Assesses a service as a whole. `failover status`, the status page and the metrics all show this assessment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

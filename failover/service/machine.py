@@ -1,7 +1,5 @@
 """Runs a service on one computer: a cluster member, an HTTP server and the user's command."""
 
-from __future__ import annotations
-
 import logging
 import signal
 from collections.abc import AsyncIterator, Callable, Mapping

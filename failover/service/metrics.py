@@ -1,7 +1,5 @@
 """The Prometheus metrics that a service adds to those of its member."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric

@@ -5,8 +5,6 @@ therefore forwards the page's requests to the members, and never to any other ad
 access, because each member still checks the token that the page sent.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

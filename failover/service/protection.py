@@ -3,8 +3,6 @@
 `command_supervisor` explains how the kernel is made to kill the command.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import socket

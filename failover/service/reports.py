@@ -4,8 +4,6 @@ They travel as unreliable messages and are repeated, so they need no room in the
 releases send no reports, and ignore the ones that they receive.
 """
 
-from __future__ import annotations
-
 from dataclasses import asdict, dataclass
 from typing import get_type_hints
 

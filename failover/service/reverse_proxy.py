@@ -1,7 +1,5 @@
 """The status page's reverse proxy: forwards an HTTP request to a member and returns its response."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import AsyncGenerator
 from contextlib import suppress

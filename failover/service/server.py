@@ -1,7 +1,5 @@
 """`serve_http`: serves a member's HTTP API in the same trio event loop as the member."""
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The `[tls]` table of a cluster file, and the TLS contexts for the HTTP server and its clients."""
 
-from __future__ import annotations
-
 import ssl
 from dataclasses import dataclass
 from pathlib import Path

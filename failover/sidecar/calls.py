@@ -1,7 +1,6 @@
 """Maps a game's messages to handler methods: `type` names the method, and the other fields are its arguments."""
 
-from __future__ import annotations
-
+import annotationlib
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -47,8 +46,8 @@ def calls_of(methods: object) -> dict[str, Call]:
     found = {}
     for name, function in inspect.getmembers(methods, inspect.ismethod):
         if not name.startswith("_"):
-            parameters = inspect.signature(function).parameters
-            annotations = {each: str(parameter.annotation) for each, parameter in parameters.items()}
+            parameters = inspect.signature(function, annotation_format=annotationlib.Format.STRING).parameters
+            annotations = {each: parameter.annotation for each, parameter in parameters.items()}
             needed = frozenset(
                 each for each, parameter in parameters.items() if parameter.default is parameter.empty
             )

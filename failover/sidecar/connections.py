@@ -3,8 +3,6 @@
 Both send and receive complete lines of bounded size, and neither parses their contents.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Protocol
 

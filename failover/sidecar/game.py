@@ -1,7 +1,5 @@
 """Handles one connection from a game: dispatches its messages, and sends it responses and events."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Decides when a sidecar exits: after its game disconnects, after its parent process exits, or on a signal."""
 
-from __future__ import annotations
-
 import logging
 import math
 import os

@@ -5,8 +5,6 @@ requests itself sets the `decides` field in its `hello` message. The sidecar the
 game, which responds with a `propose` or a `refuse` message.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import trio

@@ -4,8 +4,6 @@ The JSON encoders of some programming languages write 1.0 where others write 1. 
 numbers to integers. As a result, every game reads the same value, and equal values have equal encodings.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Accepts the sidecar's connections: one authenticated game at a time, and HTTP clients."""
 
-from __future__ import annotations
-
 import hmac
 import math
 from collections.abc import Awaitable, Callable

@@ -8,8 +8,6 @@ therefore cannot detect divergence by comparing hashes of that data. Instead, th
 commands ever applied.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Iterable, Iterator

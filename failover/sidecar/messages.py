@@ -4,8 +4,6 @@ Each method's name is a message type, its parameters are the message's fields, a
 response. These names are the wire protocol and must not change. Synchronous handlers run in arrival order.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ or if a snapshot replaces it. The code that removes a call from `PendingCalls` s
 call gets exactly one.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

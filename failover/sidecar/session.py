@@ -1,7 +1,5 @@
 """The objects that the sidecar's modules share while a member is open, and helpers for event messages."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import deque
 from collections.abc import Callable

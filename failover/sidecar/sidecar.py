@@ -1,7 +1,5 @@
 """`failover sidecar`: runs a member on behalf of a game in any language, which connects over loopback."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field, replace

@@ -8,8 +8,6 @@ The game receives:
 - Unreliable messages from other players.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any

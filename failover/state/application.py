@@ -6,8 +6,6 @@ item of the joiner's address list. It then passes through an older member to a n
 message that could be lost. The host removes the item before it appends the admission to the log.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import re

@@ -8,8 +8,6 @@ timestamp, and so control the numbers. Tamper-proof randomness needs a seed from
 docs/contributing/hexhold-design.md for an example.
 """
 
-from __future__ import annotations
-
 from collections.abc import MutableSequence, Sequence
 from hashlib import blake2b
 

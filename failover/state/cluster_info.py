@@ -3,8 +3,6 @@
 The metadata changes only when a log record is applied, and every snapshot includes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field, replace
 

@@ -14,8 +14,6 @@ dissertation, except that sessions do not expire.
 idempotency key.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from dataclasses import field

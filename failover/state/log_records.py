@@ -6,8 +6,6 @@ The host makes all decisions before it writes a record, and the record holds onl
 therefore has the same effect on every member.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from collections.abc import Mapping

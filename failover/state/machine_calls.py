@@ -6,8 +6,6 @@ The member's main loop is blocked while the state machine produces a snapshot ch
 library logs a warning, but only the first time.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

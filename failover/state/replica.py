@@ -31,8 +31,6 @@ newer program (`WrongVersion`). If the failure is deterministic, every member st
 stays intact, so the members can resume once the program has been fixed.
 """
 
-from __future__ import annotations
-
 import copy
 import logging
 from collections.abc import Callable, Iterable, Iterator, Sequence

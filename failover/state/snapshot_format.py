@@ -10,8 +10,6 @@ The library's data includes the cluster metadata and can include megabytes of ca
 small steps, so that no step blocks the main loop for more than 5 ms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -6,8 +6,6 @@ A snapshot comes from disk or from another member, so it is validated as strictl
 value has the wrong type or is out of bounds, the whole snapshot is rejected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any
 

@@ -3,8 +3,6 @@
 Every member applies the same commands in the same order, so the same code produces the same state everywhere.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import field
 from typing import Protocol

@@ -6,8 +6,6 @@ feature level belongs to the library, and determines which kinds of record the l
 This module does not upgrade either number. `MembershipChanges` proposes an upgrade once all members support it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """The `Storage` protocol. The tests in `tests/unit/storage` run against every implementation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import field
 from typing import Protocol

@@ -6,8 +6,6 @@ is not enough for Raft, because a vote must be on disk before it is sent. Python
 SQLite, in which the pragma works as documented.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from contextlib import suppress

@@ -9,8 +9,6 @@ without stable inodes. In those cases the member is allowed to start, and only i
 peers compare the member's start counter (its incarnation number) with the values that they have seen before.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import sys

@@ -6,8 +6,6 @@ zips its own directory. A second process could then run as the same member, and 
 file.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from contextlib import suppress

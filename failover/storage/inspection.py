@@ -1,7 +1,5 @@
 """Read-only inspection of a storage file that is not in use, for diagnostic tools."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from contextlib import closing

@@ -10,8 +10,6 @@ the snapshot covers.
 A call that would break an invariant is a bug in the caller. The call fails an assertion and writes nothing.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from failover.errors import require

@@ -3,8 +3,6 @@
 The id never leaves this process; only a salted hash of it is stored.
 """
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from contextlib import suppress

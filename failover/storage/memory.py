@@ -1,7 +1,5 @@
 """In-memory storage, for tests, the simulator, and games that never need to be resumed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from failover.errors import StorageFailed

@@ -4,8 +4,6 @@ Every stored value has a checksum, so that corruption is detected on reading, be
 Functions named `..._untrusted` parse bytes that a failing disk may have changed, and raise only `MalformedBytes`.
 """
 
-from __future__ import annotations
-
 import math
 import struct
 from zlib import crc32

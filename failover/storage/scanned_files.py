@@ -4,8 +4,6 @@ SQLite already retries its own file operations (os_win.c, winRetryIoerr). This m
 operations that this library performs directly.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

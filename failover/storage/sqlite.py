@@ -9,8 +9,6 @@ Each change is one transaction with one disk sync. The file has three tables:
   writing a new snapshot is therefore harmless: it only leaves unreferenced chunks behind.
 """
 
-from __future__ import annotations
-
 import os
 import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Mapping

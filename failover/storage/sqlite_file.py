@@ -4,8 +4,6 @@ A file is validated before anything is written to it, so a damaged file or anoth
 modified.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import sqlite3

@@ -1,7 +1,5 @@
 """Reads records and log entries from a storage file, validating everything that it reads."""
 
-from __future__ import annotations
-
 import gc
 import sqlite3
 from collections.abc import Callable, Iterator

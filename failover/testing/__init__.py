@@ -19,8 +19,6 @@
 See docs/low-level/testing.md for a guide. `python -m tests.simulation` runs many seeds.
 """
 
-from __future__ import annotations
-
 from failover.testing.checked import Checked
 from failover.testing.checkers import NoProgress, Violation
 from failover.testing.determinism.check import Command, DeterminismReport, check_deterministic, fake_member_id

@@ -4,8 +4,6 @@ Example:
     failover.start_member(Checked(Board), storage="game.db", create=True)
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace

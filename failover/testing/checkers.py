@@ -3,8 +3,6 @@
 Each checker raises `Violation` at the first step that breaks its invariant.
 """
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Collection, Iterable
 

@@ -1,7 +1,5 @@
 """The screens of `launch` in a terminal, whose input belongs to the client unless the player must choose."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from contextlib import suppress

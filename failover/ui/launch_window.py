@@ -1,7 +1,5 @@
 """The screens of `launch` in a small window of pygame or pyglet, whichever can open one."""
 
-from __future__ import annotations
-
 import math
 import os
 import sys

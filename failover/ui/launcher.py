@@ -1,7 +1,5 @@
 """Does the I/O of a start screen: opens games in the background, lists them, and stores the name."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

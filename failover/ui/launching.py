@@ -1,7 +1,5 @@
 """`launch`: shows the screens, and runs a game's client beside them."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Sequence

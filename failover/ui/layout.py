@@ -4,8 +4,6 @@ A `CardBuilder` works in units that equal pixels in a window of 800×600. A fini
 the y axis points down.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """Decides what an overlay shows, whichever toolkit draws it. It does no I/O, and has no clock."""
 
-from __future__ import annotations
-
 import re
 from collections import deque
 from collections.abc import Callable, Sequence

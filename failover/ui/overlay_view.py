@@ -7,8 +7,6 @@ A dialog can appear while the player is busy with the game, so two rules keep th
 - A choice ignores the mouse for a moment after it has appeared, and for as long as the player keeps clicking.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import partial

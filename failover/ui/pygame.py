@@ -1,7 +1,5 @@
 """The start screen and the overlay for pygame and pygame-ce."""
 
-from __future__ import annotations
-
 import os
 import time
 import warnings

@@ -1,7 +1,5 @@
 """The start screen and the overlay for pyglet 2.1, and so also for arcade 3."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Iterator

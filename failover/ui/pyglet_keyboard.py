@@ -10,8 +10,6 @@ three repairs:
 - pyglet expects single characters, and raises TypeError when a whole word is entered at once, as in Chinese.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import sys

@@ -1,7 +1,5 @@
 """The mouse and keyboard handling that the start screen and the overlay share in any window."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

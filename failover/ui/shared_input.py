@@ -3,8 +3,6 @@
 A plain read cannot be canceled, and fills a buffer, so it would take lines that are meant for the child.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Decides what a start screen shows, whichever toolkit draws it. The `Launcher` does all of its I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from concurrent.futures import Future
 from dataclasses import replace

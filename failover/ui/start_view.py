@@ -1,7 +1,5 @@
 """Lays out a start screen in a window, and edits its two text fields."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections import Counter

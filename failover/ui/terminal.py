@@ -1,7 +1,5 @@
 """The start screen and the overlay for a game in a terminal."""
 
-from __future__ import annotations
-
 import difflib
 import io
 import logging

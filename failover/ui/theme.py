@@ -1,7 +1,5 @@
 """The colors and fonts of the screens."""
 
-from __future__ import annotations
-
 import math
 import sys
 from contextlib import suppress

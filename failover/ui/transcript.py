@@ -4,8 +4,6 @@ A window redraws its state, but a terminal keeps every line. The transcript ther
 returned, adds only the sentences that are new, and skips a state that does not last.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

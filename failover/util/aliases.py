@@ -1,7 +1,5 @@
 """Keeps the old names of renamed dataclass fields working."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
 from operator import attrgetter

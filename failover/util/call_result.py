@@ -1,7 +1,5 @@
 """Defines the future that is returned when a member is called from another thread or from asyncio."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Generator

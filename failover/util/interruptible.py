@@ -6,8 +6,6 @@ unannotated tuple is stored as a tag, so a game that publishes one in every fram
 If the signal arrives in a file's method or in a hook, cbor2 raises an error of its own, with that as the cause.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs a trio event loop in a background thread, for `MemberThread` and for rooms."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Awaitable, Callable

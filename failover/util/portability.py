@@ -1,7 +1,5 @@
 """Hides operating system differences in text files, terminals and signals from command-line programs."""
 
-from __future__ import annotations
-
 import codecs
 import ctypes
 import signal

@@ -4,8 +4,6 @@ Linux needs only a shorter GIL switch interval. Windows also needs a finer timer
 Nap to be disabled.
 """
 
-from __future__ import annotations
-
 import ctypes
 import sys
 import threading

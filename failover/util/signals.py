@@ -1,7 +1,5 @@
 """Lets background tasks sleep until something has changed, so that an idle member does little work."""
 
-from __future__ import annotations
-
 import trio
 
 

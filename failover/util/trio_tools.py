@@ -8,8 +8,6 @@ Everything that a protected function calls is protected too. Only public entry p
 of tasks therefore need to be marked.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

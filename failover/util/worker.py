@@ -1,7 +1,5 @@
 """A thread that makes calls in order, on behalf of threads that must not block."""
 
-from __future__ import annotations
-
 import atexit
 import logging
 import threading

@@ -1,7 +1,5 @@
 """Stores a world by its annotations. This is what a game without `state_types` uses."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Callable, Sequence

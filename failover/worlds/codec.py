@@ -4,8 +4,6 @@ A third way needs a subclass, a branch in each of `new_codec` and `new_working_c
 can recognize; see `is_object_graph`. `LiveWorld` and most checks work only with a `GraphCodec`.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext

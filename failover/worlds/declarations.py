@@ -1,7 +1,5 @@
 """The entries of `Game.state_types` that are not modules, classes or functions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from types import ModuleType

@@ -4,8 +4,6 @@ The next host runs a call again if it has stopped this one, and would stop too. 
 `BaseException` from the game's code, even `SystemExit`, and re-raises only those that came from outside.
 """
 
-from __future__ import annotations
-
 import inspect
 import signal
 import threading

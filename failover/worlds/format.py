@@ -21,8 +21,6 @@ Nothing is nested, so neither side recurses, however deep the graph is. The writ
 the previous state, so a small change leaves the other bytes as they were.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Stores a world as a graph of the game's own objects. This is what a game with `state_types` uses."""
 
-from __future__ import annotations
-
 import traceback
 import typing
 from collections.abc import Callable, Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Stores the world of a server that owns its objects, and that changes them whenever it likes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The values that cross this package's boundary: what a program declares, and a world before and after storing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Warns a game's author about code that runs, but that may behave differently on the next host."""
 
-from __future__ import annotations
-
 import inspect
 import warnings
 

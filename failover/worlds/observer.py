@@ -1,7 +1,5 @@
 """The points at which a check can watch the host's world. The checks themselves are in `checks`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from typing import Protocol

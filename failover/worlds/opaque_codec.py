@@ -10,8 +10,6 @@ A sealed world holds a `SavedWorld` whole, so the process that loads it can fit 
 The first byte alone is the world of a new game, which has no save yet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any

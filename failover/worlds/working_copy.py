@@ -1,7 +1,5 @@
 """The host's objects, for a game whose code runs only in calls such as moves and ticks."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Provides an in-memory network (`air`), a `World` that opens members on it, and a `router`."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -4,8 +4,6 @@ Exits with status 1 if a run fails. With 200 or more seeds, it also exits with 1
 occurred.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys

@@ -1,7 +1,5 @@
 """Scenarios in which a running member's address changes, and the cluster learns the new address."""
 
-from __future__ import annotations
-
 from failover.net.tickets import Ticket
 from failover.state.log_records import ACTIONS, RECORDS, SystemCommand, UpdateAddresses
 from failover.testing.simulation.cluster import SimulatedCluster

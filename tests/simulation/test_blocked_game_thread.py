@@ -1,7 +1,5 @@
 """Scenarios in which the game blocks a member's thread. A short block must not cause a host migration."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.testing.simulation.cluster import SimulatedCluster

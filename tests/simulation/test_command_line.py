@@ -1,7 +1,5 @@
 """The output, JSON file and exit status of `python -m tests.simulation`."""
 
-from __future__ import annotations
-
 import json
 import sys
 from collections import Counter

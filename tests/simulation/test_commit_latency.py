@@ -1,7 +1,5 @@
 """Commit latency on lossy links, where some datagrams must be retransmitted."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Requests and idempotency keys are deduplicated across snapshots, and the checkers notice if they are not."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Scenarios for joining: ticket limits, expiry and manual approval must hold even across host migrations."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Scenarios in which a fault occurs just as a member leaves or is removed."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """The built-in dictionary and queue state machines in a simulated cluster under random faults."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Scenarios for the timing rules behind "at most one host" and linearizable reads."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The checkers must detect every planted bug. `python -m tests.simulation --planted` prints a table."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

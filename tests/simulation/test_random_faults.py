@@ -3,8 +3,6 @@
 To run more seeds: `python -m tests.simulation --seeds 0..9999`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Scenarios in which members change addresses while disconnected, and find each other through mDNS or DNS."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Regression scenarios: minimal reproductions of problems that the full-stack simulator found."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.settings import Settings

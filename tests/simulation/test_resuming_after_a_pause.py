@@ -1,7 +1,5 @@
 """Scenarios in which a paused member resumes, and must not mistake its own pause for a host failure."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.raft.election import Election

@@ -4,8 +4,6 @@ The simulator itself checks that the members' states agree. The audit below reco
 to each committed change, and compares them with what the players sent and with the timers that the game started.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib.util
 import itertools

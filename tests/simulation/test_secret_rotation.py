@@ -1,7 +1,5 @@
 """Scenarios for rotating the cluster's secrets, which makes a departed member's copy useless."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

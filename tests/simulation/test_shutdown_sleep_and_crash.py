@@ -1,7 +1,5 @@
 """Scenarios in which a member quits, sleeps, crashes or loses power, with the default settings."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

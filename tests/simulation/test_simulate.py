@@ -1,7 +1,5 @@
 """`failover.testing.simulate` from a game developer's perspective, including the docs example and Hexhold."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections import Counter

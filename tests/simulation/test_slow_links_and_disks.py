@@ -1,7 +1,5 @@
 """Raft cores keep a stable host when every link or every disk is slow."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.raft.timing import Timing

@@ -1,7 +1,5 @@
 """Without crashes or departures, the host must not change (see `python -m tests.simulation --calm-hours 1`)."""
 
-from __future__ import annotations
-
 import sys
 
 import pytest

@@ -1,7 +1,5 @@
 """Verifies what docs/low-level/settings.md claims about `Settings.steady()`."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.settings import Settings

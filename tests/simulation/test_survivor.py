@@ -1,7 +1,5 @@
 """With `survivor_continues`, a game survives crashes down to one player, but never continues after silence."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

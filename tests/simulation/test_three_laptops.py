@@ -1,7 +1,5 @@
 """Three laptops lose their Wi-Fi one after another, and return. Players are asked only if moves are at stake."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 from itertools import permutations, product

@@ -1,7 +1,5 @@
 """Scenarios for unreliable messages: a member must never receive an old host's messages after a new host's."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

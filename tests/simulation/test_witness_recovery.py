@@ -1,7 +1,5 @@
 """Crash and recovery scenarios for a cluster of two players and a witness, in virtual time."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -5,8 +5,6 @@ includes fixtures and the child processes that ended during the test. Unlike the
 what else the computer is doing.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

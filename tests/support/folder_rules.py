@@ -1,7 +1,5 @@
 """A pytest plugin that makes a test's folder decide which clock it gets, and whether it may open members."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterator
 from typing import Any

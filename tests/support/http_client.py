@@ -2,8 +2,6 @@
 time.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import deque

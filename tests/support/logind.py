@@ -1,7 +1,5 @@
 """A mock of systemd-logind on a private D-Bus daemon."""
 
-from __future__ import annotations
-
 import os
 import select
 import subprocess

@@ -1,7 +1,5 @@
 """Helpers that drive a state machine without a cluster: they apply commands and copy it through a snapshot."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import failover

@@ -1,7 +1,5 @@
 """An in-memory replacement for the sockets that short codes and listings use."""
 
-from __future__ import annotations
-
 from collections import deque
 
 import trio

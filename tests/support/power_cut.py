@@ -1,7 +1,5 @@
 """Ends a process as a power cut would, without an exit notice from its watchdog."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import suppress
 from typing import Any

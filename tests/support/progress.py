@@ -4,8 +4,6 @@ The file has one line for each test and each command that has passed. As a pytes
 option `--progress FILE`.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A relay server on an in-memory network."""
 
-from __future__ import annotations
-
 import random
 
 import trio

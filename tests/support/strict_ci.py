@@ -4,8 +4,6 @@ CI locks its dependencies and installs everything that the tests need. Elsewhere
 add a warning, and a program may be missing.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import sys

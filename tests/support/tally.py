@@ -1,7 +1,5 @@
 """A simple state machine for the node tests, and helpers that open members with it."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Spreads the parameters of one test over the tiers."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Iterable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """HTTP requests for tests that poll a server."""
 
-from __future__ import annotations
-
 import urllib.error
 import urllib.request
 from http.client import HTTPResponse

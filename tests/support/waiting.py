@@ -1,7 +1,5 @@
 """Waits for a condition: `wait_for` blocks, and `until` is the same helper for async code."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Runs several members in one trio event loop, on an in-memory network and in virtual time."""
 
-from __future__ import annotations
-
 import hashlib
 import math
 import random

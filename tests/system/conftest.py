@@ -1,7 +1,5 @@
 """Keeps the real-time tests apart from each other, and instruments the programs that they start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

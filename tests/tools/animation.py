@@ -4,8 +4,6 @@ Three real Bumpers windows play on a virtual display, and the host is killed. Th
 so run this on an idle computer.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

@@ -4,8 +4,6 @@ The sources are parsed, not imported. `command_reference` generates the page for
 `tests/unit/repository/test_api_reference.py` fails if a page is out of date.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

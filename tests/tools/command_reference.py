@@ -1,7 +1,5 @@
 """Generates the command-line reference from the `--help` texts. `tests.tools.api_reference` writes the page."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

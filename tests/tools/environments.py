@@ -1,7 +1,5 @@
 """What the checks in other environments share: the oldest dependencies, the newest Python, and Wine."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import subprocess

@@ -3,8 +3,6 @@
 Requires Schemathesis (`pip install schemathesis`), and passes any options to `schemathesis run`.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import tempfile

@@ -10,8 +10,6 @@ Requires root on Linux and the packages iproute2, nftables and conntrack. This c
 affected. Ctrl+C stops the members and removes the namespaces.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import re

@@ -1,7 +1,5 @@
 """Run a few tests and the showcase on the oldest dependency versions that pyproject.toml allows."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import sys

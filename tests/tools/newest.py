@@ -1,7 +1,5 @@
 """Run the storage tests and the showcase on the newest Python and SQLite that conda-forge offers."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -3,8 +3,6 @@
 python -m tests.tools.relay_timing --delay 20
 """
 
-from __future__ import annotations
-
 import statistics
 import tempfile
 import time

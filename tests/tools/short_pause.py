@@ -4,8 +4,6 @@ The pause begins just before a heartbeat is due, when the remaining lease is sho
 cluster with the default settings, so every pause is the first that its members see.
 """
 
-from __future__ import annotations
-
 import signal
 import tempfile
 import time

@@ -5,8 +5,6 @@ own home network, with 10 Mbit/s up and down. Every pair has a 40 ms round trip 
 60 times a second.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

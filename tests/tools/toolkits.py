@@ -4,8 +4,6 @@ arcade needs an older pymunk than the tests, which pip builds with a C compiler,
 own. The tests cannot install it, because they have no network.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 A damaged file never prevents the game from starting: unreadable values are treated as unset.
 """
 
-from __future__ import annotations
-
 import json
 import secrets
 import time

@@ -6,8 +6,6 @@ pixels wide in text of any size. This module puts each bitmap into the font's gl
 pyglet does not shape text, so a compound emoji, such as a family or a flag, is drawn as its parts.
 """
 
-from __future__ import annotations
-
 import ctypes
 import re
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Editing state for single-line text fields."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from demo_game.table.table import clean

@@ -5,8 +5,6 @@ does not search other fonts for missing glyphs, so this module lists the fallbac
 macOS find fallbacks automatically.
 """
 
-from __future__ import annotations
-
 import sys
 from functools import lru_cache
 

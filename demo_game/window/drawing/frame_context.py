@@ -1,7 +1,5 @@
 """The inputs for laying out a frame: its size, text measurement, the time, and hover and focus state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

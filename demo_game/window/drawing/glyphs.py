@@ -4,8 +4,6 @@ The icons are meshes rather than font characters, so they look the same on every
 identify players even when their colors are hard to distinguish.
 """
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """Map geometry: hex positions, territory meshes and outlines, and hit testing."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import lru_cache

@@ -8,8 +8,6 @@ Every line of text has a maximum width, called `room`. Longer text is truncated 
 that no rendered line exceeds its maximum width.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from dataclasses import dataclass, field
 

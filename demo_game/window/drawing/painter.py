@@ -1,7 +1,5 @@
 """Renders each frame's `Page` with OpenGL, rebuilding only the items that changed since the last frame."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pyglet

@@ -4,8 +4,6 @@ To request a screenshot, create `NAME.ask` in the window's screenshot folder. Th
 atomically and then deletes `NAME.ask`.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import zlib

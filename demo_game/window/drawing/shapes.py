@@ -9,8 +9,6 @@ The window does not use OpenGL's multisample antialiasing. Instead, each shape h
 transparent. `FEATHER` is the width of that edge, about one pixel.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from functools import lru_cache

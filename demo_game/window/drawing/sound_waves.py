@@ -1,7 +1,5 @@
 """Synthesizes the sound effects from sine waves and noise, without any I/O."""
 
-from __future__ import annotations
-
 import array
 import math
 import random

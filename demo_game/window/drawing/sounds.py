@@ -1,7 +1,5 @@
 """Plays sound effects. Without an audio device, the game runs silently."""
 
-from __future__ import annotations
-
 import logging
 
 import pyglet

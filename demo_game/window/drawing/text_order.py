@@ -7,8 +7,6 @@ from left to right on every platform:
 - On Windows, pyglet receives the glyphs in logical order and ignores their direction (font/dwrite, DrawGlyphRun).
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -9,8 +9,6 @@ pyglet's `dpi_scaling` option determines how a window's size is interpreted:
 On X11, the game uses "real", because X11 desktops have no common convention for display scaling.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """The shared screen's keys and notices, and the calls that they cause. It needs no display."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Decides when the screen plays a sound and starts an animation. A sound also reminds players to unlock."""
 
-from __future__ import annotations
-
 from demo_game.party.opening import PartyRoom
 from demo_game.party.view import View
 

@@ -1,7 +1,5 @@
 """Lays out the shared screen for the current state of a room. The result is plain data, and needs no display."""
 
-from __future__ import annotations
-
 from demo_game.party import deck
 from demo_game.party.opening import PartyRoom
 from demo_game.party.rules import SECONDS, SillyQuestions

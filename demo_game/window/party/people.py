@@ -1,7 +1,5 @@
 """Draws the players, and the invitation with which more can join."""
 
-from __future__ import annotations
-
 from demo_game.party.opening import PartyRoom
 from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.page import Box, Page

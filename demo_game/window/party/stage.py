@@ -1,7 +1,5 @@
 """Draws a round, with its reveal, and the results of a match. `age_s` is the time since the latest cue."""
 
-from __future__ import annotations
-
 import math
 import random
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The shared screen's colors, and helpers that place text and boxes."""
 
-from __future__ import annotations
-
 from demo_game.rules.palette import Colour
 from demo_game.window.drawing.page import Box, Page
 

@@ -1,7 +1,5 @@
 """The shared screen's window: draws the frames, plays the sounds, and passes on keys and clicks."""
 
-from __future__ import annotations
-
 import io
 import math
 import sys

@@ -1,7 +1,5 @@
 """Hints shown above the board: tips for beginners, and a suggestion to give up a hopeless game."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from demo_game.rules import prospects

@@ -1,7 +1,5 @@
 """Territory selection on the map by mouse and keyboard. This module does no I/O."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Animates attacks one at a time, which makes the display lag slightly behind the real game state."""
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass
 

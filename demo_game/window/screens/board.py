@@ -1,7 +1,5 @@
 """The board screen: the map, turn clock, dice and the player's input during a game."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

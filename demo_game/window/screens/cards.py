@@ -1,7 +1,5 @@
 """The base class for modal dialogs, which the game calls cards."""
 
-from __future__ import annotations
-
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.screens.screen import Screen, ScreenContext

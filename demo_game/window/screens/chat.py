@@ -1,7 +1,5 @@
 """The chat box: recent messages and game events, and an input field."""
 
-from __future__ import annotations
-
 from demo_game.rules.palette import AMBER, QUIET, SEATS, TEXT, Colour
 from demo_game.table.commands import Chat, Refused, Reply
 from demo_game.table.table import LineKind, Table

@@ -1,7 +1,5 @@
 """The strip below the board, which shows attack rolls, toasts or the territories recently lost."""
 
-from __future__ import annotations
-
 import hashlib
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ The banner is amber while the host is unresponsive, green after a host migration
 paused or split.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from demo_game.client.error_text import sentence

@@ -1,7 +1,5 @@
 """The part of the settings dialog that holds the relay and the port mapping switch."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import replace
 

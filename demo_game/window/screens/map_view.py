@@ -1,7 +1,5 @@
 """Draws the map: territories, outlines, dice labels and attack odds."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 

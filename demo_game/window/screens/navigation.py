@@ -1,7 +1,5 @@
 """Creates screens by name, so that the screens' modules do not need to import each other."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from demo_game.replay.replay import BadReplay, load_untrusted

@@ -1,7 +1,5 @@
 """The loading screen, which also explains why a saved game cannot resume yet."""
 
-from __future__ import annotations
-
 import failover
 from demo_game.client.error_text import sentence
 from demo_game.play.host_change_text import OFFLINE, WHY_WAIT, awaited_players

@@ -3,8 +3,6 @@
 The viewer also has playback controls, and shows whether the replay file's checksums are valid.
 """
 
-from __future__ import annotations
-
 from demo_game.replay.replay import Replay, tables
 from demo_game.replay.verify import verify
 from demo_game.rules import rules

@@ -1,7 +1,5 @@
 """Explains a win or loss from the game's statistics, for the results dialog."""
 
-from __future__ import annotations
-
 import math
 
 from demo_game.replay.account import SeatStats

@@ -1,7 +1,5 @@
 """Tracks recent reinforcements and lost territories so that the map can highlight them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 

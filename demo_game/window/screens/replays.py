@@ -1,7 +1,5 @@
 """The replay browser: saved replays with map thumbnails, and a field for opening any other file."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The results dialog: the player's rank, why they won or lost, a territory chart and each seat's luck."""
 
-from __future__ import annotations
-
 import hashlib
 import time
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The help dialog: an illustrated attack, a summary of the rules and the keyboard shortcuts."""
 
-from __future__ import annotations
-
 from demo_game.rules.land import Land, Size
 from demo_game.rules.palette import AMBER, CARD, GREEN, QUIET, ROW, SEATS, TEXT
 from demo_game.window.drawing import glyphs, hexes

@@ -1,7 +1,5 @@
 """Resumable games: the green buttons at the top of the menu, and a dialog that lists them all."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

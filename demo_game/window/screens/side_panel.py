@@ -1,7 +1,5 @@
 """The panel next to the board, which shows the players, the network status and the chat."""
 
-from __future__ import annotations
-
 from demo_game.client.client import Client
 from demo_game.rules import rules
 from demo_game.rules.palette import AMBER, GREEN, QUIET, ROW, SEATS, TEXT

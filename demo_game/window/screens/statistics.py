@@ -1,7 +1,5 @@
 """The statistics dialog: the local player's games, wins and streaks, and results by opponent type."""
 
-from __future__ import annotations
-
 from demo_game.rules.bots import Skill
 from demo_game.rules.palette import AMBER, GREEN, LEAF, QUIET, RAISED, ROW, TEXT
 from demo_game.window.data.played_games import PlayedGames, Statistics, statistics

@@ -1,7 +1,5 @@
 """Draws the turn timer, the name of the player whose turn it is, and the End turn button."""
 
-from __future__ import annotations
-
 from demo_game.client.client import Client
 from demo_game.rules import rules
 from demo_game.rules.palette import AMBER, SEATS, TEXT

@@ -3,8 +3,6 @@
 A narrow window gets a column without the lists of players and migrations. The board beside it shows the players.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from itertools import dropwhile
 

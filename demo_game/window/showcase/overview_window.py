@@ -4,8 +4,6 @@ The showcase runs in a background thread because pyglet needs the main thread. T
 close the window, press Esc or press Ctrl+C.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 from concurrent.futures import Future

@@ -3,8 +3,6 @@
 The functions are pure, and all lengths are in pixels.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import combinations
 

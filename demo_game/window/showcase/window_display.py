@@ -4,8 +4,6 @@ This module runs in the showcase's thread and does not use pyglet. Each update i
 the window's thread can safely read it at any time.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

@@ -7,8 +7,6 @@
 - `sidecar_main` is the entry point of the packed sidecar.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

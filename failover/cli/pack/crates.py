@@ -5,8 +5,6 @@ every crate is available under Apache 2.0, whose text is the same for all. The f
 texts for the other crates in our dependencies. Anything else is reported as missing, never guessed.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Iterator

@@ -5,8 +5,6 @@ licenses of native libraries are found through conda or dpkg. Installers from py
 license file.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import platform

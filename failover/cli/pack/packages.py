@@ -4,8 +4,6 @@ Each package consists of its folder in `failover/sidecar/packages`, the single-f
 implements the protocol, and the packed sidecar for one or more platforms.
 """
 
-from __future__ import annotations
-
 import io
 import re
 import tarfile

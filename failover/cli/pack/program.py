@@ -4,8 +4,6 @@ The result is a folder, not a single file. A single-file executable unpacks itse
 every start, which is slow, and leaves those files behind when it is killed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import platform

@@ -1,7 +1,5 @@
 """Finds the server and the client that a game names. No import leads to them, so PyInstaller would miss them."""
 
-from __future__ import annotations
-
 import ast
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The entry point of the packed sidecar: the `failover` command, with only the subcommands that games need."""
 
-from __future__ import annotations
-
 from importlib.util import find_spec
 
 from failover.cli.main import SECTIONS, main

@@ -5,8 +5,6 @@ command line and of the game's own saved files. By default, a game therefore cha
 and no other way to find it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from pathlib import Path

@@ -4,8 +4,6 @@ Linux reports a socket's user through `sock_diag(7)`, and Windows its process. m
 sockets only to root, so every caller is allowed there.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import socket

@@ -11,8 +11,6 @@ The game's traffic shares router queues with heartbeats and saves, so it must ke
 delay-based window of snapshots, which is smaller than that of the log's entries, and counts it in bytes.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

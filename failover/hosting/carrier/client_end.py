@@ -1,7 +1,5 @@
 """The loopback address to which the game's client connects, and the tunnel from there to the current server."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import socket

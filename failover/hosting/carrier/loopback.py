@@ -1,7 +1,5 @@
 """Opens and reads the local sockets of a carried game."""
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ Only the opening bytes are inspected, and none are held back. A connection is cu
 foreign page, so the server never receives the end of that request's headers.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Collection

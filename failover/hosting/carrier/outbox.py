@@ -4,8 +4,6 @@ The connections take turns, frame by frame, so a download does not delay the mov
 datagrams together count as one more connection. Flow control bounds each connection's queue; see `Pipe`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The packets of a tunnel. Each is the body of one stream message; see docs/internals/carrier.md."""
 
-from __future__ import annotations
-
 import enum
 import struct
 from typing import NamedTuple

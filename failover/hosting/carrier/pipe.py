@@ -4,8 +4,6 @@ Each read is written whole at the other end, because many games take one `recv` 
 reading while `CREDIT_WINDOW` bytes have not been written there, so a slow reader slows its sender as in plain TCP.
 """
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Callable

@@ -10,8 +10,6 @@ Three rules keep `player_at` from naming the wrong player:
 A game with a connection for each message goes through thousands of ports, so the tables take a few bytes for each.
 """
 
-from __future__ import annotations
-
 import socket
 from array import array
 from collections import defaultdict

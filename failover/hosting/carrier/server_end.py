@@ -1,7 +1,5 @@
 """Accepts the players' tunnels on the host, and connects them to one server process."""
 
-from __future__ import annotations
-
 import socket
 from collections import Counter, deque
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """One end of a tunnel: passes each frame to its connection, and sends the connections' frames to the other end."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from abc import ABC, abstractmethod

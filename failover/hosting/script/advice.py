@@ -1,7 +1,5 @@
 """Logs a script's failures and its author's common mistakes. The next run of the script does not repeat them."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections import deque

@@ -1,7 +1,5 @@
 """In the server's process: `attach`, and the connection to the player's process."""
 
-from __future__ import annotations
-
 import atexit
 import math
 import os

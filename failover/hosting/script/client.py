@@ -6,8 +6,6 @@ the connection, and answers a probe promptly afterward. If the server is gone, t
 next one. In any other case, the player decides.
 """
 
-from __future__ import annotations
-
 import enum
 import io
 import math

@@ -1,7 +1,5 @@
 """Checks the `client` argument of `launch`, and turns it into a command line or a URL."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

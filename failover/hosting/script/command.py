@@ -1,7 +1,5 @@
 """Finds the script or module that is a game's server or client, and the command that runs it."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -3,8 +3,6 @@
 The child cannot see to that itself, because it may be stuck, or may not have imported the library yet.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

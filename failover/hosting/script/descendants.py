@@ -4,8 +4,6 @@ A reloader or a worker runs the script again, and serves on its parent's socket.
 replicate a save, so the game would seem to work until its first host migration.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

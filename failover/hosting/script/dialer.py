@@ -1,7 +1,5 @@
 """Keeps this player's tunnel pointed at the server that the log names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import NoReturn

@@ -8,8 +8,6 @@
 Every wait is bounded, because a client may never read, and the host may fail at any step.
 """
 
-from __future__ import annotations
-
 from failover import MemberId
 from failover.hosting.availability import STEP_S
 from failover.hosting.carrier.client_end import ClientEnd

@@ -1,7 +1,5 @@
 """In the server's process: inspects the script's sockets. Connecting to them would look like a player."""
 
-from __future__ import annotations
-
 import gc
 import ipaddress
 import os

@@ -7,8 +7,6 @@ but `Saved` with `Done`, in order. The world in a `Save` is sealed.
 The first connection to send `Attached` is the server's. Any other, as from a descendant, can only send `Failed`.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from typing import Literal, NamedTuple, Self, get_args

@@ -6,8 +6,6 @@ an object, as in IDLE        that object, through a pipe
 missing, as under pythonw    `FILE_NAME` in the folder of the saved games, through a pipe
 """
 
-from __future__ import annotations
-
 import codecs
 import io
 import logging

@@ -23,8 +23,6 @@ RETIRED. If this computer is the host, it must then resign, so that another one 
 the script is edited. A computer that has retired as a standby also gets one more attempt if it becomes the host.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable
 from dataclasses import dataclass

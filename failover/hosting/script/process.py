@@ -1,7 +1,5 @@
 """One run of the server's script, as the player's process sees it."""
 
-from __future__ import annotations
-
 import hmac
 import os
 import socket

@@ -1,7 +1,5 @@
 """Finds out in advance whether this computer could serve: whether its standby starts, and can load the world."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import trio

@@ -1,7 +1,5 @@
 """In the script's processes: describes a failure or a `breakpoint()` to the author, with the script's line."""
 
-from __future__ import annotations
-
 import os
 import socket
 import sys

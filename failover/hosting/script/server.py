@@ -1,7 +1,5 @@
 """A process that has become the game's server, with its pending save and its players' connections."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Runs the script's processes as `phases` decides, and explains every wait for a server to the player."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager, suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Undoes what a client has done to the terminal, because a killed process cannot do that itself."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

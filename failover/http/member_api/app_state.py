@@ -3,8 +3,6 @@
 The helpers read and write the replicated state, enforce timeouts, and convert library exceptions to HTTP errors.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator

@@ -8,8 +8,6 @@ requests to 127.0.0.1. The server therefore checks two more things if a request 
 come from another website, and its Host header must name this computer.
 """
 
-from __future__ import annotations
-
 import hmac
 from enum import Enum
 from functools import lru_cache

@@ -3,8 +3,6 @@
 A value's ETag is the hash that the dictionary uses for its conditional writes, so this module compares hashes.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ handlers use the same hash as the value's ETag. A request with `If-Match` thus b
 check and the write are atomic.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import trio

@@ -1,7 +1,5 @@
 """Selects entries of the key-value store and converts them to JSON, for listings and watches."""
 
-from __future__ import annotations
-
 import base64
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Extracts a field from a JSON object as text, so that its numbers keep all of their digits."""
 
-from __future__ import annotations
-
 import json
 import re
 

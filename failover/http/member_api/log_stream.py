@@ -8,8 +8,6 @@ long as the reader is connected. The application's own handlers are set to the p
 does not change.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import AsyncGenerator, Iterator

@@ -1,7 +1,5 @@
 """HTTP handlers for monitoring and administration: probes, status, log, handover, pause and shutdown."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import AsyncGenerator, Mapping

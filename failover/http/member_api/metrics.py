@@ -1,7 +1,5 @@
 """The `/metrics` endpoint: the member's Prometheus metrics, computed at each scrape."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from prometheus_client import CollectorRegistry, generate_latest

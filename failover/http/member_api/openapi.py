@@ -1,7 +1,5 @@
 """Generates the OpenAPI 3.1 description of the HTTP API from the route table. The `/docs` page renders it."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Loads the static files of the status and API pages. The pages use no external resources."""
 
-from __future__ import annotations
-
 from importlib.resources import files
 
 from failover.http.member_api.openapi import describe

@@ -8,8 +8,6 @@ processing. The message is redelivered if it is not acknowledged within the visi
 parameter sets that timeout.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

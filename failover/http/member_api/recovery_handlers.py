@@ -1,7 +1,5 @@
 """HTTP handlers for backups and for recovery from a lost quorum."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import AsyncGenerator, Iterator
 

@@ -1,7 +1,5 @@
 """`Route`, which pairs an HTTP handler with a description of its requests and responses."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal

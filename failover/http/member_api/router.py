@@ -1,7 +1,5 @@
 """Dispatches HTTP requests: finds the route, checks authorization, and turns exceptions into error responses."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import AsyncGenerator
 from contextlib import aclosing, suppress

@@ -1,7 +1,5 @@
 """The route table of the HTTP API, used both to dispatch requests and to generate the OpenAPI description."""
 
-from __future__ import annotations
-
 from failover.http.member_api import dictionary_handlers as kv
 from failover.http.member_api import member_handlers as member
 from failover.http.member_api import queue_handlers as queue

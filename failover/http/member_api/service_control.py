@@ -1,7 +1,5 @@
 """`ServiceControl`: the API's only link to the command that `failover run` supervises."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Lets concurrent HTTP reads share one `Member.read_barrier` call, which saves round trips to the host."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

@@ -5,8 +5,6 @@ committed, new writes are therefore collected into the next batch. Each write st
 and gets its own reply.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 import trio

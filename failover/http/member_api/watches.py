@@ -8,8 +8,6 @@ can resume from an ID if the store is still in that state, or if this member has
 `reset` event and all entries.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import AsyncGenerator, Iterable, Iterator

@@ -4,8 +4,6 @@ The cache is part of the replicated state, because a retry may reach a different
 When the cache is full, the oldest key is evicted.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 

@@ -10,8 +10,6 @@ The client gets that consumer's ID as a receipt, which is valid on every member.
 Each command in this module combines several queue commands, and applies them atomically in one log entry.
 """
 
-from __future__ import annotations
-
 import dataclasses
 
 import failover

@@ -13,8 +13,6 @@ Example:
             await queue.put("mail", {"to": "ann"})
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractAsyncContextManager

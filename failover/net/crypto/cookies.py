@@ -18,8 +18,6 @@ too short to be chosen at random. The associated data is the initiation's `mac1`
 reply to that initiation.
 """
 
-from __future__ import annotations
-
 import hmac
 from hashlib import blake2s
 from struct import Struct

@@ -18,8 +18,6 @@ Suppose that member A has completed a handshake with member B, and is later rest
 Only A can create its seals, so a malicious B cannot cause a false alarm.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections import Counter
 from collections.abc import Callable, Mapping

@@ -38,8 +38,6 @@ attacks.
 checks. The byte layouts are in docs/internals/wire-format.md.
 """
 
-from __future__ import annotations
-
 import hmac
 from hashlib import blake2s
 from struct import Struct

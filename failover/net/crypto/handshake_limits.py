@@ -5,8 +5,6 @@ cookie before it applies the rate limits, so spoofed initiations do not count to
 therefore cannot lock a member out by sending initiations from that member's address.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections import deque
 from collections.abc import Callable

@@ -10,8 +10,6 @@ forged value, it would reject all later initiations from the real peer. The filt
 only after the peer has sent a valid RESPONSE or DATA datagram, which completes the handshake.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from failover.net.crypto.copy_detection import NO_INCARNATION, SealedIncarnation

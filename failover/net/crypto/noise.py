@@ -14,8 +14,6 @@ is therefore still accepted. Without this property, a single spoofed datagram co
 (CVE-2021-4239).
 """
 
-from __future__ import annotations
-
 import hmac
 from hashlib import blake2s
 

@@ -3,8 +3,6 @@
 A ring of bitmap words records which of the last 2,048 datagram counters have arrived.
 """
 
-from __future__ import annotations
-
 _WORD_BITS = 64
 _WORDS = 33
 WINDOW = (_WORDS - 1) * _WORD_BITS

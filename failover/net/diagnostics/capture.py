@@ -6,8 +6,6 @@ Either file can reveal the content of the encrypted traffic. Both are therefore 
 logs a prominent warning. Only the owner of the files can read them.
 """
 
-from __future__ import annotations
-
 import os
 from collections import Counter
 from collections.abc import Callable

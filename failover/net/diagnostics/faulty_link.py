@@ -5,8 +5,6 @@ reproduces such conditions without system tools or administrator rights. It does
 applies the faults to a real transport.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ because the member's main loop calls this method whenever it is idle. While the 
 heartbeat thread's calls to `receive_nowait` release them.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections import Counter

@@ -10,8 +10,6 @@ values are hexadecimal. Lines that start with # are comments.
 A key log and a packet capture together reveal all traffic, so the key log is disabled by default.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from cryptography.exceptions import InvalidTag

@@ -4,8 +4,6 @@ Standard tools can read the files written here, and the reader accepts tcpdump's
 Record sizes are bounds-checked before they are used.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator
 from struct import Struct, error

@@ -4,8 +4,6 @@ The only overhead is one function call per datagram. The listener receives the d
 must decrypt them itself if it needs their content.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from failover.net.addresses import Address

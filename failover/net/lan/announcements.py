@@ -13,8 +13,6 @@ therefore uses the announced addresses only to attempt a handshake. It also reje
 forged announcement cannot direct traffic at a victim on the internet.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence

@@ -10,8 +10,6 @@ All datagrams have a TTL of 1, so routers do not forward them. A sender outside 
 reply.
 """
 
-from __future__ import annotations
-
 import errno
 import ipaddress
 import socket

@@ -8,8 +8,6 @@ Service instances have random names, and neither the real host name nor address 
 in the TXT record, under single-letter keys.
 """
 
-from __future__ import annotations
-
 import queue
 import socket
 import threading

@@ -4,8 +4,6 @@ The client discovers the servers on the LAN, and tries the player's code once on
 itself.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass

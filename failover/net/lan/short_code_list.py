@@ -4,8 +4,6 @@ The replies are not authenticated. A reply must echo the query's nonce, so only 
 can answer, but that computer can claim any title and code.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The exchange is the SPAKE2 protocol that is also used on a LAN (`net.lan.short_c
 the slot and the encrypted messages.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

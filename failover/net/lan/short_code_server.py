@@ -7,8 +7,6 @@ A code can be *listed*, so that the game appears in lists of open games. The ser
 game's title to any client that asks.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections import Counter
 from collections.abc import Callable

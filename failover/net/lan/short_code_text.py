@@ -13,8 +13,6 @@ the slot to find the game. The slot and the code are independent hashes of the i
 reveals nothing about the code.
 """
 
-from __future__ import annotations
-
 import re
 from hashlib import blake2s
 

@@ -9,8 +9,6 @@ attacker who has stolen this member's private key can also create one by posing 
 derive the channel's keys to encrypt valid DATA, so the channel is never confirmed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The state that all peers of a member share: its identity, the routing tables for datagrams, and the inboxes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import field

@@ -3,8 +3,6 @@
 The first datagram of a handshake is called an initiation. This module decides when and where to send it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The per-member network statistics that `Member.status()` reports."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from failover.net.addresses import RelayedAddress, kind_of

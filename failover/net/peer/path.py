@@ -1,7 +1,5 @@
 """One network path to a peer: its validation state, round-trip time and anti-amplification limit."""
 
-from __future__ import annotations
-
 from failover.net.addresses import AnyAddress, RelayedAddress
 from failover.net.transfers.congestion import RoundTripTime
 

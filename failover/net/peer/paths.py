@@ -20,8 +20,6 @@ member therefore keeps probing the peer's *LAN address*, and prefers it unless i
 to `OutageWatch`, which must assume that a peer behind a VPN is far away.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from ipaddress import ip_network
 

@@ -3,8 +3,6 @@
 This module sends messages to the peer, and passes each frame that the peer sends to the right handler.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable
 from functools import partial

@@ -4,8 +4,6 @@ Such a peer runs another version of the game, has a bug or is malicious, so the 
 Unauthenticated senders are never logged, because they could fill the disk.
 """
 
-from __future__ import annotations
-
 import logging
 
 from failover.ids import MemberId, short

@@ -7,8 +7,6 @@ Relayed datagrams stay encrypted end to end. The relay learns only which members
 send.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Iterable

@@ -23,8 +23,6 @@ If the initiator was started from a copy or an old backup of its storage, the RE
 channel is created.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Collection, Iterable, Mapping
 from hashlib import blake2s

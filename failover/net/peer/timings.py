@@ -1,7 +1,5 @@
 """The timeouts and intervals of the network layer, which are separate from those of Raft."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 

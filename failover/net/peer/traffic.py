@@ -3,8 +3,6 @@
 Each channel keeps cheap counters as it encrypts and decrypts. They are summed only when the status is requested.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from failover.ids import mutable

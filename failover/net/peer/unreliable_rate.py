@@ -5,8 +5,6 @@ path or the uplink and delay heartbeats, which would cause a needless host migra
 dropped and counted before they can enter any queue. They are never buffered or retransmitted.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 

@@ -4,8 +4,6 @@ Neither the standard library nor psutil can read the routing table. The netiface
 extensions that all install the same module name, so depending on one could break a game that uses another.
 """
 
-from __future__ import annotations
-
 import ctypes
 import re
 import socket

@@ -1,7 +1,5 @@
 """Creates, renews and removes the mapping of one UDP port, with whichever protocol the router supports."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Awaitable, Callable

@@ -4,8 +4,6 @@ Both protocols use the same UDP port of the gateway. The first byte of a message
 2 for PCP.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 from ipaddress import IPv4Address, IPv6Address

@@ -1,7 +1,5 @@
 """The interface, result and errors that the port mapping protocols share."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple, Protocol
 

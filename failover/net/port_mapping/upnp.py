@@ -4,8 +4,6 @@ An SSDP search returns the URL of the router's device description. That XML docu
 WAN connection service, which accepts SOAP actions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Keeps one registration with a relay server alive, and sends and receives datagrams through it."""
 
-from __future__ import annotations
-
 import hmac
 import math
 from collections import Counter

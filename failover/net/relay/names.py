@@ -1,7 +1,5 @@
 """Parses relay names, which have the form `[KEY@]HOST[:PORT]`."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -18,8 +18,6 @@ session it does not know, for example after a restart, and the client then regis
 Until an address is proved, no reply is larger than its request, so the relay cannot amplify a flood.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from hashlib import blake2s
 from struct import Struct

@@ -3,8 +3,6 @@
 Only a client that has proved its address is charged, so spoofed datagrams cannot use up a victim's quota.
 """
 
-from __future__ import annotations
-
 import ipaddress
 
 from failover.ids import immutable

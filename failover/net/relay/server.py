@@ -3,8 +3,6 @@
 All state is soft. After a restart, the clients register and claim their slots again.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections import Counter
 from collections.abc import Callable

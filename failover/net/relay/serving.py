@@ -4,8 +4,6 @@ The relay has a single socket and no tasks, so it does not need trio. Under load
 wake-up would cost about a fifth of the core.
 """
 
-from __future__ import annotations
-
 import selectors
 from collections.abc import Callable
 from itertools import islice

@@ -4,8 +4,6 @@ Every member of a game claims the game's slot with the same token. The code ther
 them leaves, and the relay does not need to know which member is the host.
 """
 
-from __future__ import annotations
-
 import hmac
 
 from failover.ids import mutable

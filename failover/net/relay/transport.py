@@ -6,8 +6,6 @@ client's NAT drops it. Linux reports each datagram's destination in a PKTINFO co
 message to set the source (ip(7), and RFC 3542, section 6).
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 

@@ -29,8 +29,6 @@ not congested. Slow start grows the window by 50% per round trip until the RTT r
 spreads the chunks over the round trip in short bursts, so that they do not overflow small buffers along the path.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ which is usually a file. Memory use therefore does not grow with the size of the
 if the transfer is interrupted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from failover.ids import immutable

@@ -7,8 +7,6 @@ There are two kinds of transfer, and both begin with an OPEN frame:
   The sender waits for an ACCEPT frame before it sends any chunks.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Callable

@@ -6,8 +6,6 @@ transfer in progress. The chunk's number and length must also be consistent with
 OPEN frame declared. Any other chunk is dropped and counted.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

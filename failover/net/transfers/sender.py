@@ -1,7 +1,5 @@
 """The sending side of the transfers to one peer: chunk scheduling, loss detection, retransmission and timeouts."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Hashable
 from itertools import islice

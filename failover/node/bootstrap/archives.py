@@ -13,8 +13,6 @@ A member discards its log before it downloads the other one. If the host fails i
 the only copy of the moves that both sides had. It therefore has a `.keep` file until the download is complete.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import os

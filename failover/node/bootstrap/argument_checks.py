@@ -8,8 +8,6 @@ member first needs `digest` after it has applied log entries. If `snapshot` is d
 until the log has to be compacted, after about 20,000 entries.
 """
 
-from __future__ import annotations
-
 import inspect
 import logging
 from collections.abc import Callable, Iterator, Sequence

@@ -9,8 +9,6 @@ The replacements depend only on the originals and on the generation. If several 
 game, they are therefore forks of one cluster, and the usual rule brings them together.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile

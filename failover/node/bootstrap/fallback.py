@@ -7,8 +7,6 @@ The member never returns to its old generation, because others rely on its depar
 starts a new one from the old history, as if it had continued alone instead of rejoining.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, cast
 
 from failover.encoding.bounds import MaxSize

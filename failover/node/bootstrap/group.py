@@ -6,8 +6,6 @@ with the member's other traffic, and are recognized by their first byte. Members
 find each other again (see `node.group_announcer`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from dataclasses import dataclass, field
 from hashlib import blake2s

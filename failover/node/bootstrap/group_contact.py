@@ -1,7 +1,5 @@
 """Runs the bootstrap protocol of a `Group` until this computer has created a cluster or received a ticket."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Iterator

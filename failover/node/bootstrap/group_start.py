@@ -13,8 +13,6 @@ a majority of the whole group. A computer belongs to only one cluster, so at mos
 get that majority.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from failover.ids import MemberId

@@ -4,8 +4,6 @@ The log is compacted, and the format of snapshots is shared with older libraries
 A missing record is safe. At worst, a player is asked about a history that has nothing to lose.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import cast
 

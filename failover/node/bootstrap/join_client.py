@@ -3,8 +3,6 @@
 A new member presents a ticket. A current or former member can also ask without one.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from dataclasses import replace

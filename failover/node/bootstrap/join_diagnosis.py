@@ -1,7 +1,5 @@
 """Explains why no member in a ticket responded, in terms that a player can act on."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Sequence
 

@@ -13,8 +13,6 @@ before the reset. The member then starts in the current term, so that it rejects
 Finally, it takes no part in elections until its log includes the new admission.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Sequence

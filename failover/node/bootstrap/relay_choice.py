@@ -4,8 +4,6 @@ All members of a cluster must use the same relay. The creator chooses one, ticke
 storage keeps it. A member's own `relay` argument therefore counts only if neither of those names a relay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from failover.errors import UsageError

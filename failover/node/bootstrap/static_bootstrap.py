@@ -5,8 +5,6 @@ start in any order. All initial members are voters from the first entry on, so t
 whole group to make progress. An ordinary election chooses the first host.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Annotated
 

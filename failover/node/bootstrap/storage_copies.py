@@ -13,8 +13,6 @@ incarnation is written immediately, before any other data from that peer. The wr
 this member crashes during the write, it forgets the new incarnation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from struct import Struct

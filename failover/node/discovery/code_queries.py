@@ -1,7 +1,5 @@
 """Keeps a copy of a game from answering a code's queries in place of the running game, which has the same code."""
 
-from __future__ import annotations
-
 from hashlib import blake2s
 
 from failover.errors import MalformedBytes

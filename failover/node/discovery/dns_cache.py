@@ -4,8 +4,6 @@ A member's name is resolved only while that member is disconnected, because a co
 known. If a name does not resolve, one warning is logged, and the other names are unaffected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import replace
 from typing import NoReturn

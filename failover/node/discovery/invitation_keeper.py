@@ -1,7 +1,5 @@
 """Opens short codes, and keeps one open for as long as the application wants players to join."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -8,8 +8,6 @@ Each mDNS record announces one member's addresses, in the format that `net/lan/a
 announced address is not trusted, and is used only to attempt a handshake.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Sequence

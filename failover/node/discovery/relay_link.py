@@ -1,7 +1,5 @@
 """Runs the background work of a member that uses a relay server, and reports the state of its registration."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager

@@ -5,8 +5,6 @@ depend on the main loop. This matters if the process is paused for longer than t
 calls fail immediately, even before the server function is cancelled.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from typing import Literal, cast
 

@@ -1,7 +1,5 @@
 """Watches the Raft core's status, and emits `HostChanged`, `QuorumLost` and `QuorumRegained` events."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Every request here belongs to this process, so the system withdraws it even if the process is killed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import logging
 import os

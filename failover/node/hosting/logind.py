@@ -8,8 +8,6 @@ for at most five seconds by default. It broadcasts PrepareForSleep(false) after 
 suspend. See https://systemd.io/INHIBITOR_LOCKS/.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Awaitable, Callable

@@ -6,8 +6,6 @@ Two calls of the server function never overlap on one member. The Raft core does
 until the previous call has finished.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections import deque

@@ -9,8 +9,6 @@ to all open members. It is never unregistered, because the operating system migh
 had been freed.
 """
 
-from __future__ import annotations
-
 import ctypes
 import logging
 import math

@@ -19,8 +19,6 @@ DATAGRAMS are in hex, separated by commas, and are used in turn for the transmis
 SOCKET is either a file descriptor, or the result of `socket.share` in hex.
 """
 
-from __future__ import annotations
-
 import _thread
 import os
 import select

@@ -4,8 +4,6 @@ If the game is packaged with PyInstaller or a similar tool, or embeds the interp
 itself. The command must never launch a second copy of the game.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import sys

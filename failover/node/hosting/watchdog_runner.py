@@ -6,8 +6,6 @@ can verify the report, and keeps the watchdog supplied with a datagram for each 
 If anything goes wrong here, the other members treat a crash like a power cut, and detect it through a timeout.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os

@@ -11,8 +11,6 @@ members. Its keys therefore remain valid, and it can return without a ticket. If
 are inactive, the one that has been disconnected longest is removed permanently.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import replace

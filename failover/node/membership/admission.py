@@ -3,8 +3,6 @@
 Each refusal is a complete sentence, because the joiner's program shows it to the player.
 """
 
-from __future__ import annotations
-
 import logging
 
 from failover.node.runtime.context import NodeContext

@@ -43,8 +43,6 @@ While no change is in progress, the host also upgrades the cluster to the newest
 features that all members support.
 """
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ replicated. The cluster cannot simply keep one key instead: a member with an old
 would end its lockout by the new key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Opens invites, which are replicated permissions to join, and builds a ticket for each invite."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import SupportsFloat

@@ -9,8 +9,6 @@ callback for the decision. A game with its own event loop can therefore answer f
 request leaves no task running.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from failover.events import JoinRequested

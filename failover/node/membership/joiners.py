@@ -1,7 +1,5 @@
 """Forwards join requests to the host, and relays the host's decisions back to the joiners."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial

@@ -12,8 +12,6 @@ Reports are not acknowledged. A new report is retransmitted with exponential bac
 as long as it lists any member. A report that is no longer repeated expires.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace

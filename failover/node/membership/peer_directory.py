@@ -1,7 +1,5 @@
 """Tracks the other members and their addresses, configures the network layer, and builds tickets."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -17,8 +17,6 @@ announced, those in the startup list while the stored log is replayed, those fro
 its description.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 
 from failover.ids import MemberId, immutable

@@ -18,8 +18,6 @@ Two rules keep a host migration from changing anything. Silence counts only from
 to expect traffic, and a new leader leaves a member out of its reports until it has evidence of its own.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Works out who can reach this member with a ticket, without asking any server."""
 
-from __future__ import annotations
-
 from hashlib import blake2s
 from ipaddress import ip_network
 from typing import Literal

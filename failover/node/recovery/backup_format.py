@@ -10,8 +10,6 @@ Numbers are big-endian. A backup holds no member identity and none of the cluste
 never create a second instance of a member. It is not encrypted.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from typing import IO, Annotated

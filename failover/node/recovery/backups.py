@@ -5,8 +5,6 @@ clusters can never exchange Raft messages. Two counters carry over, because appl
 log index continues where the backup ends, and the term (a fencing token) starts above the original's.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -5,8 +5,6 @@ host applies entries before the other members and reports its digest immediately
 log entry that it refers to.
 """
 
-from __future__ import annotations
-
 import logging
 
 from failover.events import StateDiverged

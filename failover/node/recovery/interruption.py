@@ -3,8 +3,6 @@
 Every text calls the local computer "this computer", so that a gateway can substitute its name for a phone.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """What to show a player during a pause or a split, in a form that suits any toolkit."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal

@@ -1,7 +1,5 @@
 """Rebuilds the application's state from a storage file, without starting its member."""
 
-from __future__ import annotations
-
 import os
 from contextlib import closing
 

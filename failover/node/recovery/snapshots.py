@@ -7,8 +7,6 @@ Small jobs matter because all members take snapshots at about the same time. A s
 commits on every member at once.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 import io
@@ -338,7 +336,7 @@ class Snapshots:
                 return self._copy
             self._copy = None
             file, digest, chunks = Spool(self._storage), hashlib.sha256(), self._storage.read_snapshot()
-            copy_more = partial(_copy_some, chunks, file, digest)
+            copy_more = partial(_copy_some, chunks, file, digest.update)
             while (size := await self._on_disk(copy_more)) == COPY_BATCH_SIZE:
                 pass
             # Check that the copy is the snapshot that `meta` describes. A newer snapshot might have been stored
@@ -495,7 +493,7 @@ def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
     writer.add(file.read(CHUNK_SIZE))
 
 
-def _copy_some(chunks: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) -> int | None:
+def _copy_some(chunks: Iterator[bytes], file: IO[bytes], hash_chunk: Callable[[bytes], None]) -> int | None:
     """Copy and hash the next batch of the stored snapshot, and return the number of bytes copied.
 
     The result is capped at `COPY_BATCH_SIZE`. A smaller result means that the copy is complete. Returns None if a
@@ -505,7 +503,7 @@ def _copy_some(chunks: Iterator[bytes], file: IO[bytes], digest: hashlib._Hash) 
     try:
         while copied < COPY_BATCH_SIZE and (chunk := next(chunks, b"")):
             file.write(chunk)
-            digest.update(chunk)
+            hash_chunk(chunk)
             copied += len(chunk)
     except StorageFailed:
         return None

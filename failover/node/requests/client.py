@@ -5,8 +5,6 @@ member has the reply. The reply either comes from the host, or is computed local
 request's log entry.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import deque

@@ -7,8 +7,6 @@ Nothing else about a request is replicated. Only the current host knows whether 
 or was abandoned by its sender. After a host migration, members send their unanswered requests to the new host.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable

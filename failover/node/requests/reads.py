@@ -3,8 +3,6 @@
 A member asks the leader for the current commit index. It then waits until it has applied the log up to that index.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import field
 

@@ -20,8 +20,6 @@ A message can be lost in the network. In addition, a member drops a message and 
 Rooms stream their ticks in two directions of their own, which go to a handler and never to a receive queue.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

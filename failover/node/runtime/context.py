@@ -1,7 +1,5 @@
 """Defines the objects that all components of one running member share, such as its lifecycle."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from dataclasses import field

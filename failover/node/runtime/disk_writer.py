@@ -4,8 +4,6 @@ The thread handles jobs in the order of submission, and combines all waiting wri
 storage needs no thread and is written synchronously.
 """
 
-from __future__ import annotations
-
 import queue
 import threading
 import time

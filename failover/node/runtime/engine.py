@@ -16,8 +16,6 @@ is not: a promise must count from a reading taken after its heartbeat was receiv
 Raft core only through `_deliver`, which takes no time argument and reads the clock itself.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections import deque

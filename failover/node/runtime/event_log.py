@@ -1,7 +1,5 @@
 """Logs a member's events to the `failover.events` logger, for operators."""
 
-from __future__ import annotations
-
 import logging
 
 from failover.errors import FoundedElsewhere, Superseded

@@ -1,7 +1,5 @@
 """The bounded, thread-safe queue that carries a member's events to a single reader in the application."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import deque

@@ -4,8 +4,6 @@ The score depends on the latency to the other members, the CPU load and the batt
 another thread, because reading the battery can be slow.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass

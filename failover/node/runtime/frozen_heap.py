@@ -7,8 +7,6 @@ short timeouts that this pause can cause a host migration.
 application has called `gc.freeze` itself, this module never calls `gc.unfreeze`.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import threading

@@ -4,8 +4,6 @@ The main loop shares its thread with the game. Without the heartbeat thread, a g
 a level would miss its heartbeats and lose the host role.
 """
 
-from __future__ import annotations
-
 import sys
 import sysconfig
 import threading

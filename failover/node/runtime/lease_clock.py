@@ -11,8 +11,6 @@ appears valid. The lease is therefore valid only in the process that opened the 
 The clock detects a fork by comparing process ids on each call. Python's fork hooks would miss a fork from C code.
 """
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Callable

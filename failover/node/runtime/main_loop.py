@@ -38,8 +38,6 @@ Two threads assist the loop:
   queues during that time wait until the main loop runs again.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

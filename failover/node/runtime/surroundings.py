@@ -4,8 +4,6 @@ The defaults use the real system. A simulation replaces them to make a member de
 other code in the library reads a clock or generates random numbers on its own.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import socket

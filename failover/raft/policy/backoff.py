@@ -1,7 +1,5 @@
 """Timeouts that grow after a member has failed as leader. They keep their values in later terms."""
 
-from __future__ import annotations
-
 import math
 
 from failover.ids import MemberId

@@ -5,8 +5,6 @@ a separate `RankingNotice`. The leader sends that message after each change, and
 was lost.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 

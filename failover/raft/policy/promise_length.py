@@ -13,8 +13,6 @@ The length of the timeout affects only availability. A timeout that is too short
 that is too long delays the failover from an unresponsive host. Neither mistake can produce two hosts.
 """
 
-from __future__ import annotations
-
 import math
 
 from failover.raft.estimators import DecayingMax

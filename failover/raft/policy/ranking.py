@@ -7,8 +7,6 @@ A voter never refuses a candidate because of the candidate's rank. Some Raft imp
 priority, and have had elections that no member could win (NuRaft#661, #270, #436).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from failover.ids import MemberId, immutable

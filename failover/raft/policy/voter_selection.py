@@ -15,8 +15,6 @@ The rules above, in `voters_wanted`, assume that all members reach each other. `
 result against the actual paths, and overrides it only if another set of voters survives more failures.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from itertools import combinations
 

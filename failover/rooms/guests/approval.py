@@ -4,8 +4,6 @@ The page has a port of its own on the loopback interface. The guests' port would
 reverse proxy makes any guest's request look as if it came from this computer.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable
 from html import escape

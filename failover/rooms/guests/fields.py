@@ -1,7 +1,5 @@
 """Reads the fields of a guest's request. Each function raises HttpError for a value that it cannot use."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import unicodedata

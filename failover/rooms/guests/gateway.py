@@ -1,7 +1,5 @@
 """The HTTP API through which guests play. It checks and limits requests, and turns them into commands."""
 
-from __future__ import annotations
-
 import hmac
 import math
 import re

@@ -3,8 +3,6 @@
 A view has no annotation, so writing looks only at the value. Reading follows the annotation of a move's parameter.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import json

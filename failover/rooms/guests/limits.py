@@ -1,7 +1,5 @@
 """The rate limits of a gateway."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import trio

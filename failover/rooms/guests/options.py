@@ -1,7 +1,5 @@
 """Where a gateway listens, and the address and the reverse proxy through which guests reach it."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Serves the files of the guests' page: the author's folder or the built-in page, and the JavaScript client."""
 
-from __future__ import annotations
-
 import hashlib
 import mimetypes
 import re

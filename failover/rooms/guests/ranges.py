@@ -3,8 +3,6 @@
 Safari plays no audio or video without ranges, and validators spare a reload the download of every picture.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

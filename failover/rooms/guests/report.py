@@ -1,7 +1,5 @@
 """Builds what one guest may see of a room. Everything that a gateway sends about the game comes from here."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Runs a member's gateway: opens the TCP port, and keeps its address and its guests known to the room."""
 
-from __future__ import annotations
-
 import io
 import sys
 from collections.abc import Callable

@@ -8,8 +8,6 @@ That record can be wrong, as when two tabs share a seat. It then delays a change
 includes the state whenever the committed revision has changed.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import trio

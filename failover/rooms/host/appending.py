@@ -1,7 +1,5 @@
 """Appends entries to the log, and waits instead of failing while the host is overloaded."""
 
-from __future__ import annotations
-
 import trio
 
 from failover import Host, Overloaded, Request

@@ -6,8 +6,6 @@ cluster commits about `n / t` changes a second. The window holds as many as it c
 write does not shrink the window. If that latency rises, the window shrinks to one change, which measures it again.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from typing import NamedTuple

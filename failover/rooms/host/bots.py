@@ -1,7 +1,5 @@
 """Runs `Game.run_on_host` during each match."""
 
-from __future__ import annotations
-
 import itertools
 import sys
 import types

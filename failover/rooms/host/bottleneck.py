@@ -4,8 +4,6 @@ A follower answers heartbeats without waiting for its disk, and reports the end 
 that it has reported but not acknowledged is therefore waiting for its disk. Any other is still on the link.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator

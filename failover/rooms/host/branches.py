@@ -1,7 +1,5 @@
 """Chooses the state from which a host of a streamed game continues. `protocol.streamed` explains branches."""
 
-from __future__ import annotations
-
 from hashlib import blake2s
 
 from failover import Host

@@ -4,8 +4,6 @@ A checkpoint is an ordinary change, which covers every tick and timer since the 
 command covers them too. All times are the cluster's.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from dataclasses import replace

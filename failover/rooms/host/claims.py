@@ -5,8 +5,6 @@ decides. That owner may be wrong, so a phone that has lost the seat can take it 
 always do that. Any other can do it once for each approval, so that the owner can also shut out an impostor.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from failover.rooms.game import InvalidMove, Player

@@ -1,7 +1,5 @@
 """The room while the host is running one command on it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import nullcontext

@@ -7,8 +7,6 @@ disconnects none of its guests.
 A guest without reports is first away, and after `Game.guest_away_s` absent. Only an owner frees the seat.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from failover import Host

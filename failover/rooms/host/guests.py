@@ -1,7 +1,5 @@
 """Runs the commands that a gateway sends on behalf of its guests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

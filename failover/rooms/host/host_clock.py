@@ -4,8 +4,6 @@ Failover 0.3.0 knows no `GameClock`, and takes the cluster's time for `ctx.time`
 would fire every running timer early by the difference.
 """
 
-from __future__ import annotations
-
 import trio
 
 from failover import Host

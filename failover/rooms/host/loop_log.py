@@ -1,7 +1,5 @@
 """Logs each problem of a game loop once, instead of sixty times a second."""
 
-from __future__ import annotations
-
 import traceback
 from collections import Counter
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Measures where a host's time goes, to find out why its game loop is behind."""
 
-from __future__ import annotations
-
 import enum
 import time
 from collections import defaultdict

@@ -15,8 +15,6 @@ build on the skipped one then name the wrong revision, so every member rejects t
 the host returns to the committed state.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

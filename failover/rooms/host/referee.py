@@ -1,7 +1,5 @@
 """Decides who may send a command, and what it does to a room. It does no I/O, and only the host runs it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import partial

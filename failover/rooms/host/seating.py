@@ -4,8 +4,6 @@
 Everyone enters as a spectator, and `fill_seats` is the only way to a seat before the next match starts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The server function of a room: answers requests, records presence, advances the clock and runs the bots."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 
 import trio

@@ -1,7 +1,5 @@
 """Keeps the time for which the game's code blocks the host off the room's clock."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -7,8 +7,6 @@ The review runs on any leader, not only on the host. A new leader cannot host un
 entry, and that quorum may include a straggler.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import NoReturn

@@ -4,8 +4,6 @@ The schedule is not replicated. A tick exists only as the change that it has cau
 from the state, and has no missed ticks to make up.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Wakes the host whenever a tick or a timer is due, without waiting for earlier ones to be committed."""
 
-from __future__ import annotations
-
 from typing import NoReturn
 
 import trio

@@ -5,8 +5,6 @@ a range of game versions. It admits a joiner whose game is older, and refuses on
 sentence that would make no sense to the player.
 """
 
-from __future__ import annotations
-
 import re
 
 from failover.rooms.protocol.versions import NEWEST_VERSION

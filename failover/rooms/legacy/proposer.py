@@ -1,7 +1,5 @@
 """Hosts a room under protocol 1, and converts it once every member supports changes."""
 
-from __future__ import annotations
-
 import trio
 
 from failover import Host, Request, WrongVersion

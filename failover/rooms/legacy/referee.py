@@ -5,8 +5,6 @@ them. Release 0.3.0 also runs lobby moves under this protocol, so saved logs can
 extend anything here: a new command is rejected without a change to this file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any

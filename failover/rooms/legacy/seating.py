@@ -1,7 +1,5 @@
 """The seating rules of release 0.2.0. They repeat parts of `RoomState` on purpose, so that those can change."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The snapshots of protocol 1, which hold the game's state as plain data instead of bytes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from failover.rooms.protocol.state import DEFAULTS, ROOM, RoomState

@@ -1,7 +1,5 @@
 """Describes the computers that can host a room. Any thread may call these functions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from failover import MemberId

@@ -1,7 +1,5 @@
 """Tracks whether a room is paused, split or ended, and translates the member's events into the player's."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import astuple, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Notices when three or more computers are playing, and yet the loss of one would pause the game."""
 
-from __future__ import annotations
-
 from typing import NoReturn
 
 from failover import Member, MemberPresence

@@ -1,7 +1,5 @@
 """Measures a host's tick rate and traffic, for `failover try`."""
 
-from __future__ import annotations
-
 import trio
 
 from failover import Member

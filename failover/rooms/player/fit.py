@@ -1,7 +1,5 @@
 """Checks that this program's rules can read each state of a running room, without loading every one."""
 
-from __future__ import annotations
-
 from failover import WrongVersion
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import check_contents, check_readable, describe_drops

@@ -1,7 +1,5 @@
 """What one player reads from a room: the current frame, and the events that led to it."""
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass

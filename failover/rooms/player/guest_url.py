@@ -1,7 +1,5 @@
 """The address that a computer shows to guests."""
 
-from __future__ import annotations
-
 from failover.rooms.player.notifier import Notifier
 
 

@@ -1,7 +1,5 @@
 """Hands the host role to a named player, or explains why that is impossible."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import trio

@@ -1,7 +1,5 @@
 """Keeps a room open to new players, keeps its LAN listing up to date, and reports where its code works."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any, Literal, NoReturn
 

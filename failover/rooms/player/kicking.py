@@ -1,7 +1,5 @@
 """Finds the target of `Room.kick`, and removes a computer from the room."""
 
-from __future__ import annotations
-
 import trio
 
 from failover import Member, MemberId, MemberPresence, Refused

@@ -1,7 +1,5 @@
 """Reports to a player that their connection cannot keep up with the game's changes."""
 
-from __future__ import annotations
-
 import math
 from typing import NoReturn
 

@@ -4,8 +4,6 @@ A link consists of parts that each own their fields. Other code reads a part's p
 immutable values, and changes them only through its methods. The link itself owns the current member.
 """
 
-from __future__ import annotations
-
 import enum
 from collections import Counter
 from collections.abc import Awaitable, Callable

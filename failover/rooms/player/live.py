@@ -10,8 +10,6 @@ A game's own server reports failing or slow saves in a notice: any value would m
 The messages of `copies` are notices too.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Queues the library's events for a player, and wakes the tasks and threads that are waiting for a change."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

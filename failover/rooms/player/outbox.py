@@ -4,8 +4,6 @@ Only one request is in flight, which is what keeps the order. The moves that are
 request, so the round-trip time does not limit their rate.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections import deque

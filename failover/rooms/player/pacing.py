@@ -4,8 +4,6 @@ A commit crosses the network three times, and so has more jitter than a plain se
 earlier than usual is held back until the usual time. Late states are shown at once.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 SAMPLES = 31

@@ -1,7 +1,5 @@
 """Prints pauses and splits for a program that is not polling for events, so that no player waits in silence."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import trio

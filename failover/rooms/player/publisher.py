@@ -1,7 +1,5 @@
 """Publishes the room's state to the player's threads: the committed one, with any newer streamed tick."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple

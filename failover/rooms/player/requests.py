@@ -1,7 +1,5 @@
 """Sends one command to the host. A player's outbox and the gateway for guests both use this."""
 
-from __future__ import annotations
-
 import math
 
 from failover import Member, UsageError

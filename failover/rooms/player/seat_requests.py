@@ -1,7 +1,5 @@
 """The claims on guests' seats and the screens that await approval, as an owner at a computer sees them."""
 
-from __future__ import annotations
-
 from failover.rooms.events import SeatRequested
 from failover.rooms.protocol.state import RoomState
 

@@ -1,7 +1,5 @@
 """Derives a player's events by comparing two states, so that a player who skips states still gets them."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 
 from failover.rooms.events import MoveRejected, PhaseChanged, PlayerChanged, RoomEvent

@@ -1,7 +1,5 @@
 """The host's answers to commands. Each is a CBOR array of its fields, whose order must never change."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from failover import MalformedBytes

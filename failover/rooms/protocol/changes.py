@@ -10,8 +10,6 @@ The change takes effect with its last part. Any other entry only advances the cl
 entries, so their meaning must never change.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from failover import MalformedBytes

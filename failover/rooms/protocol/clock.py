@@ -1,7 +1,5 @@
 """The clock of a game's rules: the cluster's time, without the periods for which the rules have stopped it."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

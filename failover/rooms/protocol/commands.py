@@ -6,8 +6,6 @@ rooms contain them, so an existing encoding must never change. A host rejects a 
 The sender is not part of a command. The cluster authenticates it, and `Referee` decides what it may do.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import NamedTuple, assert_never

@@ -7,8 +7,6 @@ have different encodings, a NaN has the same one as itself, and a dict's encodin
 The search for matches is a heuristic. It affects only the size of the delta, and the time to compute it.
 """
 
-from __future__ import annotations
-
 import re
 
 from failover import MalformedBytes

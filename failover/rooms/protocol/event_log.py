@@ -5,8 +5,6 @@ behind may receive a snapshot instead of those changes. Snapshots therefore incl
 events' numbers show whether any are missing.
 """
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Each member judges a command by its outcome, so the answer does not depend on the library version of the host.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 from contextlib import suppress

@@ -7,8 +7,6 @@ A member ignores an extra that it does not know, and drops it when it becomes th
 the value up to date. An optional field therefore needs only a default in `RoomState`, and a row in `FIELDS`.
 """
 
-from __future__ import annotations
-
 import enum
 from contextlib import suppress
 from hashlib import blake2s

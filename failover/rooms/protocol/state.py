@@ -4,8 +4,6 @@
 next match all derive from it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass, field, replace
 from operator import attrgetter, is_

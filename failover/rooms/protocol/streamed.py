@@ -9,8 +9,6 @@ The encoding is the game's state, a CBOR array of the other fields, and that arr
 comes first, so that it lines up with a committed `RoomState.game` in a delta.
 """
 
-from __future__ import annotations
-
 from dataclasses import fields, replace
 from operator import attrgetter
 from typing import NamedTuple

@@ -10,8 +10,6 @@ They use the cluster's version, which the library raises only when every member 
                 uses it only if its game needs it; see `Schema.protocol_version`.
 """
 
-from __future__ import annotations
-
 GAME_VERSION_MAX = 65_000
 """The cluster versions above this number identify room protocols."""
 CHANGES_VERSION = GAME_VERSION_MAX + 2

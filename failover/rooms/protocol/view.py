@@ -1,7 +1,5 @@
 """What the state machine shows to the other tasks of its member."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Container, Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Works out which moves a player can make now, and which of their arguments the player must supply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol

@@ -1,7 +1,5 @@
 """Calls one method of the game on a copy of the state, and turns any failure into a rejection."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext

@@ -1,7 +1,5 @@
 """The implementation of `GameContext`, which collects the side effects of one call to the game's code."""
 
-from __future__ import annotations
-
 import math
 import zlib
 from collections.abc import Callable, Iterable, Mapping

@@ -4,8 +4,6 @@ Only the host rewrites the state, and it always starts with `migrated`. So that 
 outdated copy of the game from dropping values. The other checks tell its player sooner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Describes a game and a room's state in the terms of `failover.worlds`."""
 
-from __future__ import annotations
-
 import dataclasses
 import typing
 from typing import Any, TypeVar

@@ -1,7 +1,5 @@
 """Carries the values outside the state and the lobby over to new types: timers, guests' replies and events."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property

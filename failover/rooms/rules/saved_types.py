@@ -1,7 +1,5 @@
 """The record in `RoomState.types`: the layouts under which a room's values were written."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Inspects a `Game` subclass: validates its attributes, and converts its state, moves and timers."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import enum

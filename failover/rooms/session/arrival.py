@@ -5,8 +5,6 @@ saved room opens without waiting for the network, and `way_back` then finds the 
 If that file is damaged, a new member takes over its seat in the running game; see `salvage`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from contextlib import AsyncExitStack, suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Decides whether a player who closes a room keeps the seat, and gives it up otherwise."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

@@ -4,8 +4,6 @@ A room reports what those warnings mean through its own events. They are still l
 belong to a room are not affected, even in the same event loop. To keep a warning, log it with `player_logger`.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import suppress

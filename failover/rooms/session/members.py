@@ -1,7 +1,5 @@
 """Assembles a room's member from the state machine and the server function."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack

@@ -1,7 +1,5 @@
 """What a program has asked for when it opens a room, and the member's options that follow from it."""
 
-from __future__ import annotations
-
 import inspect
 from contextlib import AbstractAsyncContextManager, nullcontext
 from dataclasses import dataclass, field, replace

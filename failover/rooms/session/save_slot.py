@@ -1,7 +1,5 @@
 """The saved room that a session is using: its storage file and its summary."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Checks that this program's rules can continue a saved room, before its member starts and changes the file."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Runs the search for the live game on behalf of a room, with the code or ticket that the player has typed."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

@@ -15,8 +15,6 @@ was sent, so each cut would cause the next, until the stream starves. The cut it
 If the host sends less and the delay does not fall, the cut is undone, and that delay becomes the new minimum.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 

@@ -3,8 +3,6 @@
 The key of a streamed state is its number. The key of a committed `RoomState.game` is its negated revision.
 """
 
-from __future__ import annotations
-
 from failover.rooms.protocol.state import RoomState
 
 COUNT_MAX = 48

@@ -4,8 +4,6 @@ The receiver's reports set the rate. A window also limits the unacknowledged byt
 at the start, and after a link has failed. While states are skipped, small probes keep the reports coming.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 

@@ -1,7 +1,5 @@
 """The messages of a stream. The host sends fragments, and each receiver answers some of them with a report."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Reassembles the host's streamed states, and reports what has arrived and how much the link can carry."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import NoReturn

@@ -3,8 +3,6 @@
 Nothing is queued or retransmitted, because the next state replaces a lost one, and the log carries the last.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Container
 from typing import NoReturn

@@ -8,8 +8,6 @@ pause. So `poll` pauses in a series of frames, and then tries without. The serie
 promptly falls behind again. A single hiccup thus costs a single pause.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable

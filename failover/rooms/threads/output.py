@@ -8,8 +8,6 @@ library's output and the program's in their true order, and a crash loses none. 
 because the heartbeat thread logs too, and with `share_hosting`, so does the thread of the game's server.
 """
 
-from __future__ import annotations
-
 import io
 import logging
 import os

@@ -9,8 +9,6 @@ second process keeps applying commands while it takes a snapshot. Those commands
 The check needs no network and no virtual time.
 """
 
-from __future__ import annotations
-
 import hashlib
 import pickle
 from collections.abc import Callable, Generator, Iterable, Iterator

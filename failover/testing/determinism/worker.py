@@ -7,8 +7,6 @@ Workers use the "spawn" start method on every platform, because a forked child w
 seed.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import time

@@ -17,8 +17,6 @@ Three optimizations let the search check a typical history in linear time:
   reported by the cluster (`Operation.place`) or inferred from the replies (`OnlyGrows`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 from enum import Enum

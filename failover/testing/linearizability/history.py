@@ -11,8 +11,6 @@ Example:
     check_linearizable(history, AppendOnlyList()).require()
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

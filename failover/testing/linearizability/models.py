@@ -6,8 +6,6 @@ Each model is as simple as possible. States are immutable and hashable, and `app
 lost or duplicated append stays visible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, Protocol, runtime_checkable

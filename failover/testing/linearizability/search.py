@@ -10,8 +10,6 @@ required operations have been linearized:
 - `window`: a bitmask in which bit i is set if operation `low + i` has been linearized.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ simulation never waits in real time, but jumps from one event to the next. This 
 `FaultSchedule` decides which faults to inject and when.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable
 from contextlib import ExitStack

@@ -3,8 +3,6 @@
 Every item is unique, so a lost, duplicated or reordered command is visible in the list.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Awaitable, Callable, Iterable, Iterator
 from contextlib import suppress

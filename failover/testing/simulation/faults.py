@@ -1,7 +1,5 @@
 """The kinds of faults and player actions that a simulation can inject, and their relative frequencies."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, replace
 from enum import Enum

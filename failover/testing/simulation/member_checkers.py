@@ -3,8 +3,6 @@
 The checkers observe the members' behavior, and do not know which faults were injected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from failover.events import BecomeHost, Event, StopHost, Stopped

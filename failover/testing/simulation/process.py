@@ -9,8 +9,6 @@ then runs the rest of the simulation until the pause is over, while the process'
 process is paused meanwhile, the first pause lasts at least until the second has ended.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass

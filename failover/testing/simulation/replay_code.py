@@ -1,7 +1,5 @@
 """Writes the code that replays a failed `simulate` call."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import linecache

@@ -3,8 +3,6 @@
 The schedule is determined by the seed and does not depend on the checkers' results.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import replace

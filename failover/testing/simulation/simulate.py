@@ -1,7 +1,5 @@
 """`simulate`: tests an application's failover on a simulated cluster, in virtual time."""
 
-from __future__ import annotations
-
 import sys
 import traceback
 import warnings

@@ -1,7 +1,5 @@
 """Simulated clocks with drift, an arbitrary origin and support for system sleep."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 

@@ -7,8 +7,6 @@ SQLite's crash recovery.
 A process accesses the disk through a `MountedStorage`, which rejects every call once that process has died.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field

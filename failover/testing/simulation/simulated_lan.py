@@ -3,8 +3,6 @@
 Each published record reaches every process, except where the network link from the publisher is cut.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

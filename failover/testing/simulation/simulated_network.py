@@ -4,8 +4,6 @@ Each direction between two computers is a separate link. Datagrams that are alre
 link is cut.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from dataclasses import dataclass
 from functools import partial

@@ -4,8 +4,6 @@ Queued writes are batched into one transaction. The disk can be slow, stalled or
 during a batch, only the first n writes of the batch are kept, where n is random.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable
 from contextlib import suppress

@@ -10,8 +10,6 @@ A member outside that quorum might get one permanent fault:
 - Its disk is full or stalled.
 """
 
-from __future__ import annotations
-
 import random
 import zlib
 from collections import Counter

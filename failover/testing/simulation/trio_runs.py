@@ -15,8 +15,6 @@ The runs start no threads and never sleep in real time. Whenever trio asks its c
 returns zero and records that the run is idle until its next deadline.
 """
 
-from __future__ import annotations
-
 import signal
 import sys
 import threading

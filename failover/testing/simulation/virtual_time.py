@@ -1,7 +1,5 @@
 """Virtual time for simulations: the clock jumps from one event to the next instead of waiting."""
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """The state shared by all parts of a simulation: time, RNG, network, application and trace."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable

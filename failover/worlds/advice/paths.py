@@ -1,7 +1,5 @@
 """Finds the shortest path to each object of a state."""
 
-from __future__ import annotations
-
 import types
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -5,8 +5,6 @@ again. It also enters the classes that are not listed yet, so that one round of 
 It stops at an object of another library that listing cannot fix, because the author cannot act on its insides.
 """
 
-from __future__ import annotations
-
 import enum
 import inspect
 import io

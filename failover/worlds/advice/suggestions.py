@@ -1,7 +1,5 @@
 """Writes entries for `state_types` as source code that is valid in the module of the game."""
 
-from __future__ import annotations
-
 import sys
 from itertools import accumulate
 from typing import Any, NamedTuple

@@ -3,8 +3,6 @@
 The data may be in stored form, in its real form, or a mixture. This runs once for a saved room, so it can be slow.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections import deque
 from collections.abc import Callable

@@ -5,8 +5,6 @@ loops run in C. Each returns None if anything is unusual. The caller then conver
 gives the same result or names the field that is wrong.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from itertools import repeat

@@ -7,8 +7,6 @@ handles all the values of one depth and shape together, so that the loops run in
 The value is still unchecked. A part of the wrong type may be miscounted, because it is refused in any case.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import math

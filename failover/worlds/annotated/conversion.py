@@ -7,8 +7,6 @@ Every member must accept and reject exactly the same values, whichever versions 
 Nothing is coerced: `"7"` is not an int, and `"abc"` is not a list of strings.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import sys

@@ -5,8 +5,6 @@ value keeps its label wherever that method moves or copies it. What the method b
 read by the positions of the new types.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from failover.worlds.annotated.layouts import Layout

@@ -4,8 +4,6 @@ The search undoes likely edits of the current types until the digest matches, wh
 fields in dataclasses, together with one other change: a new alternative, field or enum member, or a swap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from itertools import combinations, islice

@@ -4,8 +4,6 @@ A union is stored as the position of its alternative, and a named tuple as a lis
 the layout under which a value was written gives those positions their meaning.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 from collections.abc import Sequence

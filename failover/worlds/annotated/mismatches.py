@@ -1,7 +1,5 @@
 """Finds all the fields of a value that do not match its annotation, whereas the converter stops at the first."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from typing import Any, NamedTuple

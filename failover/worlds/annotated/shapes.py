@@ -3,8 +3,6 @@
 Only this module interprets `typing`. A recursive dataclass or TypedDict gives a cyclic graph of shapes.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import inspect

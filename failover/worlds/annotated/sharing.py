@@ -1,7 +1,5 @@
 """Finds mutable objects that appear twice in a value. Storing the value turns each of them into two objects."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections import deque

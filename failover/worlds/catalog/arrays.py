@@ -4,8 +4,6 @@ NumPy trusts its arguments: a dtype can declare raw bytes to be pointers, and a 
 whatever position its state names. Everything is therefore checked here first.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import sys

@@ -1,7 +1,5 @@
 """The table of everything that a stored state can name. It is built once, from `Game.state_types` alone."""
 
-from __future__ import annotations
-
 import collections
 import enum
 import hashlib

@@ -1,7 +1,5 @@
 """Inspects Python classes: their names, the attributes of their instances, and what those would hide."""
 
-from __future__ import annotations
-
 import dataclasses
 import dis
 import functools

@@ -1,7 +1,5 @@
 """Codecs for the values of the standard library and pygame. A module gets them only if it is already imported."""
 
-from __future__ import annotations
-
 import itertools
 import pathlib
 import random

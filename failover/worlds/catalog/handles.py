@@ -4,8 +4,6 @@ These kinds apply only to a class that the catalog has no kind for. They are not
 its digest nor the bytes of a game that has its own adapter for them.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Decides how the instances of one class are stored."""
 
-from __future__ import annotations
-
 import enum
 import inspect
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Recognizes the objects of other libraries, and knows what some of them need. It imports none of them."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

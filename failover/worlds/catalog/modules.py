@@ -1,7 +1,5 @@
 """Finds the modules in which a game's code can keep data, whether or not `state_types` lists them."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Lists and names the variables of modules and classes."""
 
-from __future__ import annotations
-
 import enum
 from types import MethodType, ModuleType
 from typing import Any

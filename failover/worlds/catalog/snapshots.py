@@ -1,7 +1,5 @@
 """Remembers the contents of an object outside the state, so that a change to it can be noticed and undone."""
 
-from __future__ import annotations
-
 import enum
 import types
 from collections import Counter, defaultdict

@@ -4,8 +4,6 @@ A codec also serves the subclasses of its type. It therefore calls the base clas
 `list.extend(value, items)`, and never one that a subclass may have overridden.
 """
 
-from __future__ import annotations
-
 import types
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -4,8 +4,6 @@ A test continues with reloaded objects after every call, in the test's own threa
 in the room's thread. Comparing each object with its reloaded copy shows where the two would behave differently.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 import types

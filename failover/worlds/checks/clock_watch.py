@@ -1,7 +1,5 @@
 """Notices when the rules put a reading of this computer's clock in the state."""
 
-from __future__ import annotations
-
 import datetime
 import sys
 from collections.abc import Callable, Iterable

@@ -4,8 +4,6 @@ In a running game, drawing code changes globals too, and in another thread. Such
 can be recognized because the rules never mention it.
 """
 
-from __future__ import annotations
-
 import dis
 import sys
 from collections.abc import Callable, Iterable, Iterator

@@ -5,8 +5,6 @@ the model, and can exempt a cache with `transient`. Any other change is a warnin
 bookkeeping, a test's own record, or a cache in a game that has no `state_types` in which to declare it.
 """
 
-from __future__ import annotations
-
 import enum
 import sys
 from collections.abc import Container, Iterable, Iterator

@@ -1,7 +1,5 @@
 """Decides when each check runs: in every game, under `failover try`, and in tests."""
 
-from __future__ import annotations
-
 import time
 import traceback
 from collections.abc import Callable, Iterable, Iterator

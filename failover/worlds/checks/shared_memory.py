@@ -1,7 +1,5 @@
 """Notices objects that share their storage on the host, but not after loading."""
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ That entry takes uppercase names for constants, and cannot store an iterator or 
 change the saves of released programs, so this only warns. It runs in every game, and must therefore be cheap.
 """
 
-from __future__ import annotations
-
 import enum
 import inspect
 import io

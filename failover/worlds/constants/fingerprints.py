@@ -1,7 +1,5 @@
 """Hashes the contents of constants, with the same result in every process. Saved rooms contain these hashes."""
 
-from __future__ import annotations
-
 import enum
 import functools
 import hashlib

@@ -4,8 +4,6 @@ Drawing code shares the constants with the rules, and may keep images and animat
 belongs to the drawing code once it holds an image, or has changed between two calls, in any instance of its class.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager

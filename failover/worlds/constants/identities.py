@@ -10,8 +10,6 @@ therefore taken as they are, unless something other than changed contents contra
 have moved, only identical contents identify it.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Follows the entries of a list of constants from a saved version of that list to the current one."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from itertools import chain

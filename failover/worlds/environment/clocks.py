@@ -8,8 +8,6 @@ Replacing references can never be complete. Those that are visible but out of re
 `checks/clock_watch.py` notices the others when they are used.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import datetime
 import sys

@@ -4,8 +4,6 @@ After `state.deck = FULL_DECK`, dealing a card would change the global, on this 
 therefore continues with a copy of such a state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@ A move runs in the room's thread, and `view` in the program's, but a global has 
 window must not freeze during a slow move, so a reader can give up, and is woken when the move ends.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

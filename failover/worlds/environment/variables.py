@@ -4,8 +4,6 @@ They hold a match's values only while the game's code runs for that match. The p
 afterward, so a failed call leaves nothing behind, and several rooms can share one process.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from types import ModuleType

@@ -8,8 +8,6 @@ Most containers are then built as soon as their items exist, which runs none of 
 In a cycle, no object is innermost, so a container that fails is retried, and the hashes are verified at the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 

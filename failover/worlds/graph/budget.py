@@ -1,7 +1,5 @@
 """Stops a walk once the contents of the objects so far cannot fit in a state."""
 
-from __future__ import annotations
-
 import array
 from collections import OrderedDict, defaultdict, deque
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Most of the work is proportional to the size of the data, but hashing is not. Fo
 `__hash__` that follows shared references can take exponential time.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 import time

@@ -1,7 +1,5 @@
 """Checks the names in a stored state against the catalog, and fits them to classes that have been edited since."""
 
-from __future__ import annotations
-
 import dataclasses
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The graph of a state that is being loaded, and the limits on how its containers are nested."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import cached_property

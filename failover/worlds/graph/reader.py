@@ -5,8 +5,6 @@ of `__new__`, `__init__`, `__setattr__`, `__setstate__` or a property. The only 
 `load` of its adapters, and the `__hash__` and `__eq__` of its keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Encodes an object graph. The host runs this after every move, so the loops are kept tight."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import count, filterfalse, repeat

@@ -1,7 +1,5 @@
 """Explains why a `static` entry does not save any time, and where a slow state needs one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Any

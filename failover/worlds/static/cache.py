@@ -5,8 +5,6 @@ notices that, and the next view gets new objects. The watch cannot see transient
 an adapted object, so objects with such hidden parts never go to another reader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from functools import lru_cache

@@ -6,8 +6,6 @@ equal one. The objects whose contents it cannot see, such as adapted ones, are c
 would be stored.
 """
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import marshal

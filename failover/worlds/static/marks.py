@@ -1,7 +1,5 @@
 """Finds the attributes, keys and variables that `static` marks in a state."""
 
-from __future__ import annotations
-
 import typing
 from collections import defaultdict, deque
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The static section holds everything that is reachable from a marked attribute. T
 if a tile refers to a moving unit, the unit is static too, and each of its moves encodes the section again.
 """
 
-from __future__ import annotations
-
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.constants.guard import Constants
 from failover.worlds.format import Numbering, join_sections

@@ -1,7 +1,5 @@
 """Tests `application_id`, `max_members`, `refuse_join` and the comparison of initial states."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

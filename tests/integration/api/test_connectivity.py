@@ -1,7 +1,5 @@
 """Members that cannot all reach each other: the paths that they prepare, their voters, and their status."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """A member gives up confirmed commands only with consent, and what it gives up can be opened again."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests divergence detection, and that an exception in a state machine stops only its own member."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Tests eviction from a long-running cluster, which fills up because members that close remain members."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Tests that forged or false messages from a member or a ticket holder do no harm."""
 
-from __future__ import annotations
-
 import dataclasses
 import os
 

@@ -1,7 +1,5 @@
 """The addresses and the secret of a `Group` are enough to repair whatever a member's storage remembers."""
 
-from __future__ import annotations
-
 import json
 import logging
 from dataclasses import replace

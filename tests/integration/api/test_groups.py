@@ -1,7 +1,5 @@
 """Tests static bootstrap with `Group`: the listed computers form one cluster in whatever order they start."""
 
-from __future__ import annotations
-
 import random
 from functools import partial
 

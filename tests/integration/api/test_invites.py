@@ -1,7 +1,5 @@
 """Tests invites: a removed member cannot learn a valid invite secret, and only the host's clock decides expiry."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Tests a cluster that several members bootstrap together, which needs a majority of them to make progress."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Checks through the public API for bugs seen in other projects."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests members leaving one by one in clusters of every size. Being unresponsive never gets a member removed."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Tests the log levels: `info` for operators, `debug` for elections, and `trace` for every message."""
 
-from __future__ import annotations
-
 import logging
 
 import trio

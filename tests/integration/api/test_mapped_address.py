@@ -1,7 +1,5 @@
 """A member publishes the address that its router forwards to it."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

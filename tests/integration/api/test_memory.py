@@ -1,7 +1,5 @@
 """A game's memory and files level off, once the bounded buffers of events and replies are full."""
 
-from __future__ import annotations
-
 import gc
 import itertools
 import statistics

@@ -1,7 +1,5 @@
 """Tests `NamedTransport`, for a game whose own network delivers bytes by name instead of by IP address."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Tests that a host in a paused virtual machine drops its lease, although its monotonic clock was paused too."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

@@ -1,7 +1,5 @@
 """Tests `MemberConnected`, `MemberDisconnected` and `Host.members`."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

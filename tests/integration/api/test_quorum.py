@@ -1,7 +1,5 @@
 """Tests how quickly members report that the quorum was lost or regained."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

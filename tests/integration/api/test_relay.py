@@ -1,7 +1,5 @@
 """Members that can reach each other only through a relay server, in virtual time."""
 
-from __future__ import annotations
-
 import hashlib
 import random
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Tests that a member measures how long its state machine takes, so that a long game is not replayed."""
 
-from __future__ import annotations
-
 import trio
 
 from failover.storage.memory import MemoryStorage

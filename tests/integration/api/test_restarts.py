@@ -2,8 +2,6 @@
 absence.
 """
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

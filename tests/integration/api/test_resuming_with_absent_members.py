@@ -1,7 +1,5 @@
 """Tests which members must return to resume a game that a group of friends plays on separate evenings."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from itertools import combinations, permutations

@@ -1,7 +1,5 @@
 """Tests that a short code and its listing belong to the cluster, and outlive the member that opened them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests joining by short code and listing games, on an in-memory LAN and over real sockets."""
 
-from __future__ import annotations
-
 import logging
 import socket
 

@@ -1,7 +1,5 @@
 """Tests that a slow disk delays only the commits that need it, and never heartbeats or leases."""
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Tests that a copied storage or an old backup is detected before it takes part in the cluster."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 
 import pytest

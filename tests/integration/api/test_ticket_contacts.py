@@ -1,7 +1,5 @@
 """Tests that tickets name the members that are present, at their current addresses."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Tests unreliable messages between full members in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

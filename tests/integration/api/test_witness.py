@@ -1,7 +1,5 @@
 """Tests a witness in a cluster: the data that it receives, when it votes, and that it never hosts."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Fixtures for the tests of games with their own server."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.hosting.support.programs import Arena

@@ -1,7 +1,5 @@
 """Until a world is saved again, every opening reads its constants as the first one did."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """What the room does with an end. Only a script can end a game, so these tests commit the entry themselves."""
 
-from __future__ import annotations
-
 import trio
 
 from failover.rooms import MovesDiscarded, Paused, Split

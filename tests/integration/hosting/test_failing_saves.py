@@ -1,7 +1,5 @@
 """A failing save is logged and shown to every player, even if the server ignores the exception."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """The fittest computer runs the server, and the program can see and steer that choice."""
 
-from __future__ import annotations
-
 import errno
 import logging
 

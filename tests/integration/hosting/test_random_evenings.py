@@ -3,8 +3,6 @@
 To replay a failure, run its test by name, which includes the seed.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import defaultdict

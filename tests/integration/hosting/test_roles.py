@@ -1,7 +1,5 @@
 """The host role goes to a program that can serve, and the clients learn where to connect."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

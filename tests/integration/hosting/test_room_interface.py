@@ -1,7 +1,5 @@
 """What a hosted game sends through its room: the released bytes, and no work that only rules need."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

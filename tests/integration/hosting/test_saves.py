@@ -1,7 +1,5 @@
 """The next host loads every confirmed save, and only the current server can save."""
 
-from __future__ import annotations
-
 import random
 import socket
 import sys

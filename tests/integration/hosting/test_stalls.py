@@ -1,7 +1,5 @@
 """A slow link or a full disk lets no server run far ahead of its saves, and each wait has a reason."""
 
-from __future__ import annotations
-
 import random
 import weakref
 

@@ -1,7 +1,5 @@
 """A world of the game's own objects, with stored variables, a clock and new versions."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

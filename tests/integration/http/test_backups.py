@@ -1,7 +1,5 @@
 """A backup restores to a new cluster with every acknowledged write, and a damaged one is refused."""
 
-from __future__ import annotations
-
 import io
 import json
 import stat

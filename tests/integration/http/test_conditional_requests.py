@@ -1,7 +1,5 @@
 """`If-Match` and `If-None-Match` follow RFC 9110, section 13.1."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """The `/kv` endpoints: reads and writes through different members, conditional writes, listing and watching."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

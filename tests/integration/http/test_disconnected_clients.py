@@ -1,7 +1,5 @@
 """No message is lost when a client disconnects, and a client that only half-closes still gets its responses."""
 
-from __future__ import annotations
-
 import json
 from functools import partial
 

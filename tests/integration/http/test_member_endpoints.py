@@ -1,7 +1,5 @@
 """A member's HTTP API: status, metrics and log endpoints, and the handling of clients that misbehave."""
 
-from __future__ import annotations
-
 import logging
 import re
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """The OpenAPI document describes what the server accepts and returns."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """The queue endpoints deliver each message to one consumer, and redeliver it unless it is acknowledged in time."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

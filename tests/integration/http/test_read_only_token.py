@@ -1,7 +1,5 @@
 """The read-only token allows every read that the full token allows, and nothing else."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A watch can be resumed, and never presents outdated entries as current."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

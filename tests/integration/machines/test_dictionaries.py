@@ -1,7 +1,5 @@
 """Tests `Dictionary` on full members in virtual time, through packet loss, host migration and restarts."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Tests `Queue` on full members in virtual time, through packet loss, host migration and consumer restarts."""
 
-from __future__ import annotations
-
 from contextlib import AsyncExitStack
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests divergence detection between members, and the delivery of events."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

@@ -1,7 +1,5 @@
 """A host approves or rejects the members that ask to join."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

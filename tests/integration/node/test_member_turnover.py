@@ -1,7 +1,5 @@
 """Tests that a long-running cluster keeps admitting members as others join and leave."""
 
-from __future__ import annotations
-
 from tests.support.tally import member
 
 

@@ -1,7 +1,5 @@
 """Membership records and changes in a running cluster."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Tests `read_barrier` with lease reads and with quorum reads."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -2,8 +2,6 @@
 sees.
 """
 
-from __future__ import annotations
-
 import pytest
 import trio
 import trio.testing

@@ -1,7 +1,5 @@
 """Tests how a server function handles requests, and what happens when its lease ends or it fails."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

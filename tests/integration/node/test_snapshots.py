@@ -1,7 +1,5 @@
 """Tests taking, storing, transferring and restoring snapshots, with every command applied exactly once."""
 
-from __future__ import annotations
-
 import errno
 import io
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Tests how a member stops: after a state machine error, after an exception in its `with` block, or on close."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

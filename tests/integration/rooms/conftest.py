@@ -1,7 +1,5 @@
 """Fixtures for the tests of whole rooms."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.rooms.session.options import LOOP_TIMING

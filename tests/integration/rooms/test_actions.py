@@ -1,7 +1,5 @@
 """`Game.actions` gives a game a random bot and simulated players."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

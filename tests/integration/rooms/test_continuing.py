@@ -1,7 +1,5 @@
 """Paused players who are connected continue as one game, from the newest of their copies."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

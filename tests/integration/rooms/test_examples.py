@@ -1,7 +1,5 @@
 """The example games in whole rooms."""
 
-from __future__ import annotations
-
 import importlib.util
 
 import pytest

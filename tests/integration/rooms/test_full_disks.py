@@ -1,7 +1,5 @@
 """Whenever moves cannot be confirmed, every player learns why, even if all computers are connected."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

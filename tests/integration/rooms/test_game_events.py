@@ -1,7 +1,5 @@
 """A game's events reach the players of a whole room."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

@@ -1,7 +1,5 @@
 """What counts as play when two copies of a room meet, and what becomes of the copy that is given up."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

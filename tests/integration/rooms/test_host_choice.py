@@ -1,7 +1,5 @@
 """A room shows which computer hosts next, and its host can hand over to a named player."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

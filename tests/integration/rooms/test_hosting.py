@@ -1,7 +1,5 @@
 """The host's working state: nothing uncommitted is shown, and each move and timer takes effect exactly once."""
 
-from __future__ import annotations
-
 import random
 import threading
 from contextlib import suppress

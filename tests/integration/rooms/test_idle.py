@@ -1,7 +1,5 @@
 """An idle room does little work, and its sleeping tasks still react to every kind of change."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 

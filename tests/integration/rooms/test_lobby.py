@@ -1,7 +1,5 @@
 """The lobby of a whole room, as its players see it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import pytest

@@ -1,7 +1,5 @@
 """A room logs only what a player or an author can act on, and other members keep their logs."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import replace
 from functools import partial

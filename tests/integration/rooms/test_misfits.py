@@ -1,7 +1,5 @@
 """A player whose classes do not fit the room gets a clear message, and the others play on."""
 
-from __future__ import annotations
-
 import pygame
 import pytest
 

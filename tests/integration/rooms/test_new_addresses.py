@@ -1,7 +1,5 @@
 """A new ticket leads back into a saved game after every player's address has changed, without a LAN or a relay."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """A state of ordinary objects survives host migration, saving, and edits of its classes."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """Constants that depend on the computer lock no player out, while an edited game's save is still checked."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """One of two laptops loses its Wi-Fi. The other continues by itself, and the first returns without a question."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

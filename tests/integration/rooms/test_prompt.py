@@ -1,7 +1,5 @@
 """`Room.prompt` shows each pause and split, and its choices do only what they showed."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

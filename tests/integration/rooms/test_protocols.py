@@ -3,8 +3,6 @@
 tests/system/processes/test_released_rooms.py runs the real releases.
 """
 
-from __future__ import annotations
-
 import pytest
 import trio
 

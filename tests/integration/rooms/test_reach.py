@@ -1,7 +1,5 @@
 """A room reports where its code and its ticket work, and the overlay passes that on."""
 
-from __future__ import annotations
-
 from ipaddress import ip_interface
 from types import SimpleNamespace
 

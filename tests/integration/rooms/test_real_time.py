@@ -1,7 +1,5 @@
 """Live values, and moves that are sent together."""
 
-from __future__ import annotations
-
 import itertools
 import statistics
 

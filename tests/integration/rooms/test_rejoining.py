@@ -1,7 +1,5 @@
 """Players close, crash, continue alone and return in every order. They end up in one game, or all are notified."""
 
-from __future__ import annotations
-
 import base64
 import json
 from itertools import combinations, permutations, product

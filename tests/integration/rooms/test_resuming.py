@@ -1,7 +1,5 @@
 """A saved room opens with every code that it has had, and is never deleted while other players need it."""
 
-from __future__ import annotations
-
 import json
 import os
 import time

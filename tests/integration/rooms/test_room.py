@@ -1,7 +1,5 @@
 """Whole rooms on an in-memory network, in virtual time: admission, host migration, saving and resuming."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

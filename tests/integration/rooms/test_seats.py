@@ -1,7 +1,5 @@
 """Admission, bots, kicks and the lineup agree about who has a seat, and a move lands in the right match."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 from hypothesis import given

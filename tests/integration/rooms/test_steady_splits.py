@@ -1,7 +1,5 @@
 """A fork, a restart or a kick on either side of a split neither ends it falsely nor repeats the question."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Two players who resume one game, but whose copies do not both list the other."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

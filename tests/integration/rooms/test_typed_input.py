@@ -1,7 +1,5 @@
 """Names and codes work as people type them, and similar names are never taken for one player."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover import BadTicket, UsageError

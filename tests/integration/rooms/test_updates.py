@@ -1,7 +1,5 @@
 """Saved rooms survive edits of the rules, new versions of the game and updates of the library."""
 
-from __future__ import annotations
-
 import shutil
 from dataclasses import dataclass, field
 

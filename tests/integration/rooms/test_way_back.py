@@ -1,7 +1,5 @@
 """The live game's code or ticket gets a player in, with their seat if they have one, or gives the true reason."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -3,8 +3,6 @@
 Everything is real except the network, the clock and the command's process.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace

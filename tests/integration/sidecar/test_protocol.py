@@ -1,7 +1,5 @@
 """The guarantees that the sidecar protocol gives to games, tested in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Requests while the game is paused for lack of a quorum, in virtual time."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """Every message with an `id` gets exactly one response, however the call ends."""
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """Fuzz each target in turn, or replay saved inputs. tests/simulation/fuzz/__init__.py gives an overview."""
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import logging

@@ -6,8 +6,6 @@ claimed sender, and every table must stay bounded. Once the network heals, all m
 `HEALING_S`.
 """
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import settings

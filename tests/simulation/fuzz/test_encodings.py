@@ -3,8 +3,6 @@
 These tests complement the fuzzer: it follows branch coverage, whereas they know the structure of each format.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Mutation tests for the full-stack fuzz targets: each target's own seeds must expose a bug planted for it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 from unittest.mock import patch

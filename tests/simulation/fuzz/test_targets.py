@@ -1,7 +1,5 @@
 """Runs every target's seeds and regression inputs on all platforms, and the fuzzer where atheris is available."""
 
-from __future__ import annotations
-
 import importlib.util
 import subprocess
 import sys

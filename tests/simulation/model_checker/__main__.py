@@ -5,8 +5,6 @@ trace that exposes a planted bug or a violation in a model. Exits with status 1 
 planted bug is not found.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import sys

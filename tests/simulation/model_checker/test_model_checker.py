@@ -3,8 +3,6 @@
 `python -m tests.simulation.model_checker` runs the full search.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.model_checker.__main__ import explore, find

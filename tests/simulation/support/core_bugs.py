@@ -4,8 +4,6 @@ Most of these bugs occurred in other Raft implementations, or nearly did in this
 the model checker plant some of them too.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

@@ -7,8 +7,6 @@ The checks know nothing of the rule for meeting generations. They state what a p
 - Once the network has healed, we are in one game, or have been offered a choice that leads to one.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import logging

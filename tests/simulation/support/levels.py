@@ -8,8 +8,6 @@ A `Variation` reduces the run that a seed generates: it can shorten the fault ph
 fewer members. Every variation can be expressed as command-line options, so every run can be replayed.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -4,8 +4,6 @@ The bugs are in `core_bugs` and `stack_bugs`. `NoProgress` does not count as det
 identify the problem.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Runs many seeds, in this process or in a process pool, and collects their results."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter, deque
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Helpers for scenario tests, which subject an idle simulated cluster to one specific event."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from failover.raft.log import Log

@@ -1,7 +1,5 @@
 """Shrinks a failing run by shortening its fault phase, disabling faults and removing members."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace

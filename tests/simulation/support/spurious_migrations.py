@@ -6,8 +6,6 @@ Every host session after the first counts as a spurious migration, including ses
 still joining. Each member makes requests throughout. Each seed covers about an hour.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections import Counter

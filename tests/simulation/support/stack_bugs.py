@@ -1,7 +1,5 @@
 """Bugs that are temporarily patched into complete members, and that the full-stack simulator must detect."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Summarizes simulation runs as progress lines, a table of fault counts, and JSON."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter

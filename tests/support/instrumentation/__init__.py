@@ -3,8 +3,6 @@
 `instrument` puts this folder on `PYTHONPATH`, so that every Python child process loads `sitecustomize.py` from it.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Collection

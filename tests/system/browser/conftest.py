@@ -1,7 +1,5 @@
 """Fixtures for the browser tests: a running service and a Chromium window."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

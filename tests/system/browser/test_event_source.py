@@ -1,7 +1,5 @@
 """A browser's own `EventSource` keeps an exact copy of the key-value store across a failover."""
 
-from __future__ import annotations
-
 import signal
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`failover.js` keeps its seat and its place in the game across reloads, tabs and bad links."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.rooms import create_room

@@ -1,7 +1,5 @@
 """Runs the samples of docs/rooms/phones.md as real programs, and plays them in Chromium."""
 
-from __future__ import annotations
-
 import re
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """Plays on the built-in page for guests, in a phone-sized Chromium."""
 
-from __future__ import annotations
-
 import re
 from contextlib import ExitStack
 

@@ -1,7 +1,5 @@
 """Tests the service's status page and API page in a real browser."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.browser.programs.service import TOKEN

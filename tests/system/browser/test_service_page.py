@@ -1,7 +1,5 @@
 """Tests what the status page reports about a service that runs in real `failover run` processes."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import tomllib

@@ -1,7 +1,5 @@
 """A page that requires the token prompts for it, but only once per rejected token."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.browser.programs.service import TOKEN

@@ -1,7 +1,5 @@
 """Fixtures that build test networks: three members on a switch (`lan`), and homes behind NATs (`open_homes`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from pathlib import Path

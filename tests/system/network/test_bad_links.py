@@ -4,8 +4,6 @@
 bounds it.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.network.support.homes import Router

@@ -1,7 +1,5 @@
 """Tests `python -m tests.tools.lab`: option parsing, the final table and the JSON output."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -1,7 +1,5 @@
 """The samples of docs/hosting/in-process.md cope with a firewall, a dragged window, a busy port and a kick."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

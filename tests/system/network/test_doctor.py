@@ -1,7 +1,5 @@
 """`failover doctor` diagnoses real NATs, relays and routers."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -2,8 +2,6 @@
 `UdpTransport`.
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 from contextlib import closing

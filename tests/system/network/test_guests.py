@@ -4,8 +4,6 @@ The browsers have a network namespace of their own, so that their pages are not 
 is another origin.
 """
 
-from __future__ import annotations
-
 import re
 import signal
 

@@ -1,7 +1,5 @@
 """Phones in another network play through real nginx with TLS, which is the only computer that they can reach."""
 
-from __future__ import annotations
-
 import json
 import secrets
 import shutil

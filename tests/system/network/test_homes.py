@@ -1,7 +1,5 @@
 """Verifies the lab's home networks with plain sockets: each kind of NAT behaves as documented."""
 
-from __future__ import annotations
-
 import socket
 import time
 

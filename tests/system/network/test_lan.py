@@ -1,7 +1,5 @@
 """Verifies the lab's LAN with plain sockets: a one-way partition blocks only one direction."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.network.support.namespaces import udp_socket

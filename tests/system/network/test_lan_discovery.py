@@ -1,7 +1,5 @@
 """Tests LAN discovery with real sockets: short codes, listings, and reconnecting after addresses change."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sys

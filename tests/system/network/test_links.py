@@ -1,7 +1,5 @@
 """Tests the link model in virtual time, and the emulator process in real time."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """A guest's page moves to another laptop when its own has failed, in Chromium and in WebKit."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from dataclasses import dataclass

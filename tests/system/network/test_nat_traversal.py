@@ -1,7 +1,5 @@
 """Real members behind NATs connect directly if hole punching succeeds, and otherwise through a relaying member."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.instrumentation import RELAXED

@@ -1,7 +1,5 @@
 """A game with its own TCP server loses and repeats no confirmed move, and its clients follow the host."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import signal

@@ -1,7 +1,5 @@
 """Partitions three members in separate network namespaces, and checks that there is never more than one host."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 

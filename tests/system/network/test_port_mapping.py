@@ -1,7 +1,5 @@
 """Real members map their ports on miniupnpd, and players in other homes join them with plain tickets."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Real members in different homes join by code through a real relay, with no port forwarded anywhere."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import ExitStack

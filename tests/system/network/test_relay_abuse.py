@@ -1,7 +1,5 @@
 """A wrong code, a flood and spoofed sources gain nothing against a real relay that carries a running game."""
 
-from __future__ import annotations
-
 import os
 import random
 import socket

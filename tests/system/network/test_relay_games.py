@@ -1,7 +1,5 @@
 """Hexhold, a room game and sidecars play between homes behind NATs, through a real relay."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from contextlib import ExitStack

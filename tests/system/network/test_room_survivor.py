@@ -1,7 +1,5 @@
 """Two players of a room, each behind a NAT, survive each other's crash but not a broken connection."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.network.support.homes import Router

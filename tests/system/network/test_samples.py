@@ -3,8 +3,6 @@
 Each laptop is a network namespace, so both sides of a split can bind a sample's fixed port.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A server script's game crosses firewalls and the relay, and only one server acts through stalls and splits."""
 
-from __future__ import annotations
-
 import random
 import signal
 import socket

@@ -4,8 +4,6 @@
 internet settings.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.instrumentation import RELAXED

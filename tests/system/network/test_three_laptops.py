@@ -3,8 +3,6 @@
 Hexhold's client needs threads. The room games take this test in virtual time, in `tests/simulation`.
 """
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

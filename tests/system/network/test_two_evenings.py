@@ -1,7 +1,5 @@
 """Ordinary objects, a game loop, phones and two laptops together, through faults, an edit and a night's break."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """One of two laptops loses its link, loses power or freezes, and the other plays on."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """Real members behind NATs choose voters that can still reach each other after the host has crashed."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.instrumentation import RELAXED

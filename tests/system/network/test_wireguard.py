@@ -2,8 +2,6 @@
 cookies.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Provides clusters of real processes that end with the test."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

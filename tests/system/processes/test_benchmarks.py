@@ -1,7 +1,5 @@
 """The benchmarks that reach into the library still run, because nothing else notices when its internals change."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

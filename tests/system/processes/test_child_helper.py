@@ -1,7 +1,5 @@
 """The helper that runs child processes never hangs a test run."""
 
-from __future__ import annotations
-
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.children import Child
 

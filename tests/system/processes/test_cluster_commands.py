@@ -1,7 +1,5 @@
 """Tests a three-member service through the commands that an administrator uses."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """A member that is killed between SQL statements while creating or joining a cluster succeeds when restarted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Runs each low-level program in docs/examples as three processes, and kills its host."""
 
-from __future__ import annotations
-
 import re
 from contextlib import closing, suppress
 from pathlib import Path

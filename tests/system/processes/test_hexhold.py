@@ -1,7 +1,5 @@
 """Runs the demo game as players do, with real processes, real sockets and real kills."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

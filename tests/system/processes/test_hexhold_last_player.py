@@ -1,7 +1,5 @@
 """Hexhold on real processes continues down to its last player, and every crashed player gets their seat back."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """Two terminal players on real processes, whose copies of the game meet after `alone`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

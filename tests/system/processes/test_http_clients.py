@@ -1,7 +1,5 @@
 """Independent HTTP clients work against a real member, over plain HTTP and over TLS."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

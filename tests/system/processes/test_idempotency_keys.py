@@ -1,7 +1,5 @@
 """A member that is killed right after sending a request can retry it with its idempotency key."""
 
-from __future__ import annotations
-
 import random
 import time
 

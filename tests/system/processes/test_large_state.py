@@ -1,7 +1,5 @@
 """A joiner receives a large snapshot while commits continue, without a host migration."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

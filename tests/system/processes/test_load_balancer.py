@@ -1,7 +1,5 @@
 """HAProxy in front of three members routes to the host, and to its successor after the host is killed."""
 
-from __future__ import annotations
-
 import http.client
 import shutil
 import signal

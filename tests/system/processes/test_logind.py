@@ -1,7 +1,5 @@
 """Sleep notifications on Linux, against a mock logind on a private bus."""
 
-from __future__ import annotations
-
 import logging
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Runs the real-time examples from docs/low-level, each in its own process."""
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

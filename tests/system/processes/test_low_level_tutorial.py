@@ -1,7 +1,5 @@
 """Extracts the game from docs/low-level/tutorial.md and plays each of its programs in three terminals."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import random

@@ -1,7 +1,5 @@
 """Runs the procedures of docs/services/maintenance.md on real processes."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import signal

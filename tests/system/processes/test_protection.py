@@ -1,7 +1,5 @@
 """The command's processes die when the member, the supervisor or both are killed or suspended."""
 
-from __future__ import annotations
-
 import os
 import select
 import signal

@@ -1,7 +1,5 @@
 """A replicated queue in real processes on SQLite completes every job while consumers and hosts are killed."""
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from contextlib import ExitStack

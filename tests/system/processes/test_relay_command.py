@@ -1,7 +1,5 @@
 """Runs `failover relay` as a real process on loopback."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import sys

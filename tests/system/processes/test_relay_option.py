@@ -1,7 +1,5 @@
 """Hexhold's window, rooms and the sidecar with a real relay on the loopback interface."""
 
-from __future__ import annotations
-
 import re
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """Guests keep their seats and their secrets in a room that a computer with the released library shares."""
 
-from __future__ import annotations
-
 import re
 
 import httpx

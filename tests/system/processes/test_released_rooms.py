@@ -1,7 +1,5 @@
 """The real libraries of 0.3.0 and 0.4.0 treat today's rooms as `failover.rooms.protocol.released` states."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests Hexhold's replay files and its witness with real processes, across a host crash."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

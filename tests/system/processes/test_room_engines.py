@@ -1,7 +1,5 @@
 """Unmodified engines play to the end on real processes, through a killed host and a resume."""
 
-from __future__ import annotations
-
 import importlib
 import random
 from pathlib import Path

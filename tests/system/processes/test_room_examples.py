@@ -1,7 +1,5 @@
 """Plays the room games of the quickstart, the tutorial, the guides and docs/examples on real processes."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import subprocess

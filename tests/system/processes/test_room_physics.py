@@ -1,7 +1,5 @@
 """Runs the manual's pymunk recipe, in a test and on real processes."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A room survives crashes down to its last player, but one of two players never continues after silence."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """Neither another user of the computer nor a program without `server` gets into a server script's game."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Server scripts that use real frameworks migrate, or the players see why they cannot."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable

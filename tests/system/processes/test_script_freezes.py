@@ -1,7 +1,5 @@
 """A host can freeze at any point in the life of its server script."""
 
-from __future__ import annotations
-
 import signal
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`failover run` on three machines runs its command on at most one of them at a time, despite faults."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """The shared counter example counts, survives the loss of its host, and resumes from its storage file."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import closing

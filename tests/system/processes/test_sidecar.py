@@ -1,7 +1,5 @@
 """Tests `failover sidecar` as a real process: authentication, its life cycle and reconnecting games."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """The sidecar clients on the runtimes that Debian packages. tests/system/shipping covers .NET and Godot 4."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Replays the protocol examples in docs/engines/sidecar-protocol.md against a real sidecar."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

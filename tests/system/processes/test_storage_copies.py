@@ -1,7 +1,5 @@
 """Real members must detect storage files that were copied or restored from a backup."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

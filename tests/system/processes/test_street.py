@@ -1,7 +1,5 @@
 """The game in docs/examples/street survives the loss of its host in each of its languages."""
 
-from __future__ import annotations
-
 import re
 import shutil
 

@@ -1,7 +1,5 @@
 """Runs `failover try` on real processes."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -3,8 +3,6 @@
 Set SCREENSHOTS to a folder to get a picture of each screen. Otherwise chess stays blank, to save CPU time.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import subprocess

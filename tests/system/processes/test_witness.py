@@ -4,8 +4,6 @@ elections.md has a table of these cases. tests/simulation/test_witness_recovery.
 time, so CI runs only some of them here.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """One witness process serves many games, and resumes them after being killed."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

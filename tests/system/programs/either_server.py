@@ -4,8 +4,6 @@ The option `server` selects a script, which is this file without arguments. The 
 event, and hands over to each name on its input.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import sys

@@ -4,8 +4,6 @@ Every move appends a unique word to the state. Confirmed moves, events and warni
 at once, so that a test can still read them after it has killed the process.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import logging

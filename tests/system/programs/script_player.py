@@ -5,8 +5,6 @@ and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`
 `limit BYTES_PER_S`.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

@@ -4,8 +4,6 @@ Each TCP request is a line with the name of a method of `Session` and an argumen
 datagram is returned after the sender's name. The variable SCRIPT_FAULT selects a fault at startup.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -8,8 +8,6 @@ Requires Debian on x86-64 with the packages that .ci/run installs. Downloads are
 and not in the tests, because pytest runs in a private network.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Provides the engine packages. These tests run only through `python -m tests.system.shipping`."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Provides Roslyn, the C# compiler that Unity uses, from conda-forge's .NET SDK. Debian does not package it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Installs each engine package into a project with the counter game from its page, and runs those games."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ The engine and its libraries come from Debian unstable. They are unpacked into a
 No stable Debian release has Godot 4, and any upload to unstable can break this setup, so CI does not use it.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Installs the project from each kind of source, outside the checkout, and runs the games from there."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

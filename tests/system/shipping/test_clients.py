@@ -1,7 +1,5 @@
 """The sidecar clients on the runtimes that must be downloaded."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.processes.support.client_checks import CSharpChecks, GodotChecks

@@ -1,7 +1,5 @@
 """The packed sidecar has the licenses of its Rust crates. The `dist` fixture checks that none is missing."""
 
-from __future__ import annotations
-
 from importlib import metadata
 
 import pytest

@@ -1,7 +1,5 @@
 """The engine packages work on a computer without Python."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

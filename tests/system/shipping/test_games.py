@@ -1,7 +1,5 @@
 """Packed Python games run on a computer without Python, together with unpacked ones."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Godot on Linux exports a game for macOS. The export template and the sidecar are stand-ins."""
 
-from __future__ import annotations
-
 import plistlib
 import re
 import zipfile

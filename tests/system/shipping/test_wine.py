@@ -1,7 +1,5 @@
 """The Windows builds of the sidecar and Hexhold, and a game without a console, under Wine."""
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

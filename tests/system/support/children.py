@@ -4,8 +4,6 @@ A request has a `number`, an operation name in `do`, and the operation's argumen
 number. Most children announce that they are ready with an unsolicited response numbered 0.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import queue

@@ -1,7 +1,5 @@
 """Starts and controls a cluster of worker processes for benchmarks and tests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import count, repeat
 from pathlib import Path

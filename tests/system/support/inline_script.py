@@ -1,7 +1,5 @@
 """Writes short server scripts for `ScriptGame`."""
 
-from __future__ import annotations
-
 from textwrap import dedent
 
 IMPORTS = """\

@@ -1,7 +1,5 @@
 """Ties a child process to its parent's lifetime, so that benchmarks and tests leave no processes behind."""
 
-from __future__ import annotations
-
 import ctypes
 import signal
 import sys

@@ -1,7 +1,5 @@
 """Finds free ports for programs that need to know their port in advance."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import socket

@@ -3,8 +3,6 @@
 For a child that answers requests in JSON, see `children.py`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Runs the players of one room in real processes, and checks that no move is lost or repeated."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections import defaultdict

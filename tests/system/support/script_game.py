@@ -1,7 +1,5 @@
 """Runs `programs/script_player.py` as several players, and plays the part of their clients."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

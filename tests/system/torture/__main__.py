@@ -4,8 +4,6 @@ The exit status is 0 if all checks passed and every required kind of fault occur
 output files are then kept. It is 2 if this computer cannot run the test, which requires Linux, root and nftables.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import secrets

@@ -1,7 +1,5 @@
 """Tests the torture test's components without members. Its checks must flag violations and nothing else."""
 
-from __future__ import annotations
-
 import json
 import random
 from typing import Any

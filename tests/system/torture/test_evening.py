@@ -1,7 +1,5 @@
 """Plays one round of an evening, and checks that longer ones detect injected bugs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.network.support.namespaces import NoLab

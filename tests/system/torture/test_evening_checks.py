@@ -1,7 +1,5 @@
 """Each check of an evening fails on records that break its promise, and passes on similar ones that keep it."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.torture.programs.mine import World

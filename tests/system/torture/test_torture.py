@@ -1,7 +1,5 @@
 """Runs the torture test for half a minute, and checks that it detects injected bugs."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Fixtures for the UI tests: one X server per session, and a separate set of windows per test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

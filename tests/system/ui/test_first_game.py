@@ -1,7 +1,5 @@
 """A new player's first solo game: hints, results, statistics and the replay."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

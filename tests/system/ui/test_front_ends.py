@@ -1,7 +1,5 @@
 """One scenario, played through a real window and through a real terminal, which must behave alike."""
 
-from __future__ import annotations
-
 import pytest
 
 from demo_game.client.client import REMOVED, Client

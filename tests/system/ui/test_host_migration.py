@@ -1,7 +1,5 @@
 """Host migration with real windows: the game continues when the host quits, crashes, freezes or is cut off."""
 
-from __future__ import annotations
-
 import signal
 import sys
 import time

@@ -1,7 +1,5 @@
 """Layout checks for every screen, at several sizes, with eight players and long names."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

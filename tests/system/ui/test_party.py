@@ -1,7 +1,5 @@
 """Plays the party game with its real window, and with Chromium as the phones."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import signal

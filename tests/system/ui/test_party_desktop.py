@@ -1,7 +1,5 @@
 """What the party's screen needs from a Linux desktop: emoji, and no idle sleep."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

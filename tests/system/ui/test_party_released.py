@@ -1,7 +1,5 @@
 """The party game resumes a game that a released screen has saved, and shares a room with such a screen."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import json

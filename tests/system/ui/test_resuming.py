@@ -1,7 +1,5 @@
 """Rejoining a game in progress after a crash or a mistyped code, with real windows."""
 
-from __future__ import annotations
-
 import pytest
 
 from demo_game.window.data.saved import Saved

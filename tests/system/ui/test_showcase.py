@@ -1,7 +1,5 @@
 """The showcase with windows: screenshots, measurements and cleanup."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """Solo games in a real window: mouse and keyboard input, attention requests, resizing and map colors."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -1,7 +1,5 @@
 """International text input with real key events: dead keys, the compose key and multi-character sequences."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path

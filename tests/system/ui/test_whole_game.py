@@ -1,7 +1,5 @@
 """A complete game with two humans and two bots, from the menu to the results, with two host crashes."""
 
-from __future__ import annotations
-
 import time
 
 import pytest

@@ -3,8 +3,6 @@
 To save screenshots, set PARTY_PICTURES to a folder.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from contextlib import ExitStack, contextmanager

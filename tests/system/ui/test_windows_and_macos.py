@@ -1,7 +1,5 @@
 """Window scaling and Cmd+Q, simulated on X11 by faking `sys.platform`, the screen's DPI and AppKit."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The benchmark command: `python -m tests.tools.benchmarks [NAME ...]`."""
 
-from __future__ import annotations
-
 import compileall
 import sys
 import tempfile

@@ -1,7 +1,5 @@
 """The context that every benchmark receives: workload sizes, a working directory and reference figures."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

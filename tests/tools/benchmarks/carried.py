@@ -4,8 +4,6 @@ A guest sends a request of 100 bytes in each frame, at 60 Hz, and waits for the 
 request. Direct and carried seconds alternate, so that both see the same noise.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import statistics

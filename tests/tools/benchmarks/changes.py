@@ -5,8 +5,6 @@ first reply to a request that was sent after that moment. For a handover, the ga
 two replies, counting the replies to both members.
 """
 
-from __future__ import annotations
-
 import time
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """Compares the working tree with an earlier revision, and combines repeated measurements."""
 
-from __future__ import annotations
-
 import compileall
 import io
 import statistics

@@ -4,8 +4,6 @@ Three players each make 20 moves a second, in turn, so that no two moves share a
 world's 100 objects. A player's CPU time includes all of its processes, and so the host's includes the script.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import statistics

@@ -4,8 +4,6 @@ Three cores run in this process and exchange messages through a queue. Disk writ
 instantly. Throughput is measured in CPU time, which reduces the noise from other programs.
 """
 
-from __future__ import annotations
-
 import gc
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Measures a cluster's CPU use, network traffic and memory, and the cost of adding a member to a large state."""
 
-from __future__ import annotations
-
 import statistics
 import time
 from dataclasses import dataclass

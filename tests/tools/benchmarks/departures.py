@@ -4,8 +4,6 @@ In `departures`, both survivors of three send one request after another. The tim
 or the request to quit until the new host has answered a request that was sent after that moment.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from collections import Counter

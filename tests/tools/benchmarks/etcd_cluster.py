@@ -1,7 +1,5 @@
 """Runs three etcd members on this computer, as a reference for the `http` benchmark."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """How much a flood of handshake initiations delays heartbeats, with the default settings."""
 
-from __future__ import annotations
-
 import time
 from itertools import pairwise
 

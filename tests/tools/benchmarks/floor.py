@@ -8,8 +8,6 @@ There are three:
 - One `fdatasync` on the disk that holds the storage files.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """Measures the CPU cost of the built-in dictionary and queue when they are filled to their size limit."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable, Iterator

@@ -3,8 +3,6 @@
 The guests are copies of the real JavaScript client in one Node.js process, so the figures include its timeouts.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 import statistics

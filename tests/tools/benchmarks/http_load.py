@@ -1,7 +1,5 @@
 """Measures concurrent HTTP reads and writes on three members on one computer. Requires `wrk`."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A member process that serves HTTP for the `http` benchmark. It exits when its stdin closes."""
 
-from __future__ import annotations
-
 import json
 import sys
 from functools import partial

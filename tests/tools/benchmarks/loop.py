@@ -5,8 +5,6 @@ host. All servers get the same seeds, so their links stall equally often. The li
 comparison of CPU time, so that is left to `scale`.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 from collections.abc import Iterator, Sequence

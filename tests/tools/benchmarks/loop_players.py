@@ -4,8 +4,6 @@ The plain server runs with and without `share_hosting`. In each case, the first 
 server, and a background thread does the networking. Without arguments, this module is the same as a server script.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import pickle

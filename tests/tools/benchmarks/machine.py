@@ -1,7 +1,5 @@
 """The state machine that the benchmarks replicate: a key-value store that counts its commands."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterable, Iterator
 

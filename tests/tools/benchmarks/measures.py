@@ -1,7 +1,5 @@
 """Summary statistics for timing samples."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from itertools import pairwise

@@ -4,8 +4,6 @@ The benchmark feeds datagrams to a single `Peers` object in this process. It tim
 fastest slice, because slower slices only add noise from outside the library.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Sequence

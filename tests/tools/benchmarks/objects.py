@@ -4,8 +4,6 @@ A move runs the referee, encodes the room and computes the delta. There is no ne
 alternate in one process, so that both see the same background noise.
 """
 
-from __future__ import annotations
-
 import statistics
 import time
 import timeit

@@ -5,8 +5,6 @@ writes to its surface. Frames come at 60 Hz, so the result includes the model's 
 time for copying opaque images of the panels' sizes.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import time

@@ -4,8 +4,6 @@ The charts use the samples saved by earlier runs, so that drawing does not distu
 files contain a row with the same name, the last one wins.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Profiles commits with cProfile, in the processes of the host and of a follower."""
 
-from __future__ import annotations
-
 from tests.system.support.cluster import Cluster
 from tests.tools.benchmarks.bench import ENTRY_SIZE, Bench
 

@@ -4,8 +4,6 @@ Each process runs a frame loop. A live value holds the time at which it was publ
 every frame that reads it. A flood is measured on loopback, where only the host's time limits the moves.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -6,8 +6,6 @@ that is timed from its sender to its recipient. The latency therefore includes t
 both loopback hops.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import socket

@@ -1,7 +1,5 @@
 """Benchmark result rows, and their output as a terminal table, JSON or Markdown."""
 
-from __future__ import annotations
-
 import json
 import platform
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Measures how long a member takes to reopen a large storage file."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from failover.ids import LogIndex

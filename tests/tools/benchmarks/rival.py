@@ -1,7 +1,5 @@
 """Runs the same workloads on PySyncObj: a dictionary replicated on three members, in memory (its default)."""
 
-from __future__ import annotations
-
 import importlib.util
 import json
 import socket

@@ -4,8 +4,6 @@ The game's thread sleeps throughout, so all CPU time is the library's. A wake-up
 any thread. Like real players, these listen on all interfaces, and so must watch the computer's networks.
 """
 
-from __future__ import annotations
-
 import cProfile
 import io
 import json

@@ -5,8 +5,6 @@ batches of raw requests and moves, so that both see the same background noise. O
 host does. Three members add the network, but they compete for this computer's cores.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import statistics

@@ -3,8 +3,6 @@
 That server's figures are the floor. Only `upload` and `video` emulate a link, and they report no CPU time.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from statistics import fmean
 

@@ -1,7 +1,5 @@
 """The scenarios of the `scale` benchmark, and the game that they vary."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Mapping

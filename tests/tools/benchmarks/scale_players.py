@@ -1,7 +1,5 @@
 """The players of the `scale` benchmark: one frame loop, on a room or on a server with bare sockets."""
 
-from __future__ import annotations
-
 import json
 import os
 import pickle

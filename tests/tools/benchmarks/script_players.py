@@ -1,7 +1,5 @@
 """The players of a benchmark whose module is both their program and their server script."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

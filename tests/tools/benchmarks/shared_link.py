@@ -7,8 +7,6 @@ A guest's link of 20 Mbit/s has a queue of 150 ms, and also carries a download, 
 every 2 s. In `slow_upload`, the game's own traffic fills the host's upload instead.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """Measures the sidecar's overhead: the added request latency, and the CPU cost of position updates."""
 
-from __future__ import annotations
-
 import json
 import threading
 import time

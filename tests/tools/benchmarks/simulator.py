@@ -1,7 +1,5 @@
 """Measures the speed of the simulators, with five members under a light load."""
 
-from __future__ import annotations
-
 import time
 
 from failover.settings import Settings

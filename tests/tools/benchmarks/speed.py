@@ -1,7 +1,5 @@
 """Measures the latency and throughput of commits and requests in a healthy cluster."""
 
-from __future__ import annotations
-
 from tests.system.support.cluster import Cluster
 from tests.tools.benchmarks.bench import ENTRY_SIZE, Bench
 from tests.tools.benchmarks.measures import summary

@@ -7,8 +7,6 @@ With `--baseline`, this module imports an older revision of the library. It must
 revisions have, such as `found=` rather than `create=`.
 """
 
-from __future__ import annotations
-
 import cProfile
 import io
 import json

@@ -9,8 +9,6 @@ Requires Linux on x86-64, micromamba, and the Debian packages wine, wine64 and b
 tool is missing, this prints one line and fails only in CI. The environment is built once and then cached.
 """
 
-from __future__ import annotations
-
 import argparse
 import platform
 import signal

@@ -1,7 +1,5 @@
 """Runs the shared counter example on three members, each on Windows or Linux, and kills the host."""
 
-from __future__ import annotations
-
 import queue
 import re
 import subprocess

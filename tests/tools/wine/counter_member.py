@@ -6,8 +6,6 @@ Runs the counter example in a child process, and kills that process when the sta
 Windows that is TerminateProcess. A SIGKILL from Linux would instead leave the UDP port open in Wine's server.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import subprocess

@@ -4,8 +4,6 @@ The interpreter is conda-forge's build of CPython for Windows, and the dependenc
 user gets. They go into a real virtual environment, whose python.exe is a launcher with a child process.
 """
 
-from __future__ import annotations
-
 import ctypes
 import hashlib
 import os

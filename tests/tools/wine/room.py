@@ -1,7 +1,5 @@
 """Kills the two Windows players of a room in turn. Only the watchdog's exit notice lets the other continue."""
 
-from __future__ import annotations
-
 import subprocess
 import tempfile
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Games whose annotations are evaluated lazily. This file must not use `from __future__ import annotations`."""
+"""Games whose annotations are evaluated lazily; `test_string_annotations.py` covers the other kind."""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Errors can cross process boundaries, as they do with `multiprocessing` and `concurrent.futures`."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

@@ -1,7 +1,5 @@
 """`immutable` and `mutable` classes behave like the corresponding dataclasses."""
 
-from __future__ import annotations
-
 from dataclasses import KW_ONLY, astuple, dataclass, field, replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Opening a member loads and compiles only what it needs. Each test runs in a fresh interpreter."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import textwrap

@@ -1,7 +1,5 @@
 """Untrusted input is still validated under `python -O`, which strips asserts and is common in frozen games."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Tests backward compatibility: every released name, parameter, command and option still exists."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

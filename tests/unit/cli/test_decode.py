@@ -1,7 +1,5 @@
 """`failover decode` on golden datagrams, on captures from the library and from tcpdump, and on invalid files."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import random

@@ -1,7 +1,5 @@
 """How `failover doctor` interprets its measurements. tests/system/network/test_doctor.py takes real ones."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The output of `failover inspect`, `ticket` and `--version`, and their one-line errors."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

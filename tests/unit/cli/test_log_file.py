@@ -1,7 +1,5 @@
 """A service's log file buffers debug lines and flushes them with the next important line."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """`failover pack`, apart from PyInstaller. tests/system/shipping runs real builds."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

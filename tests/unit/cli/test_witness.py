@@ -1,7 +1,5 @@
 """The parts of `failover witness` that need no running game."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

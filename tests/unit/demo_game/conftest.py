@@ -1,7 +1,5 @@
 """Fixtures that apply commands directly to a game table, with no network and a clock that the test controls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

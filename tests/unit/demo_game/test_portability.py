@@ -1,7 +1,5 @@
 """Hexhold copes with Windows' encodings, clocks, file locking, launchers, fonts and missing wheels."""
 
-from __future__ import annotations
-
 import codecs
 import errno
 import io

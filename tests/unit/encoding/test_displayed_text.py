@@ -1,7 +1,5 @@
 """Sanitizing untrusted names and titles for display. net/lan/test_short_code_list.py also tests titles."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.encoding.displayed_text import displayed_name, displayed_title

@@ -1,7 +1,5 @@
 """A tunnel's channel delivers each frame once and in order, and keeps a slow link's queue short."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import math

@@ -1,7 +1,5 @@
 """`host_address` is an IPv4 address that leads to the host, whichever path the library uses."""
 
-from __future__ import annotations
-
 from ipaddress import ip_interface
 
 import pytest

@@ -1,7 +1,5 @@
 """A foreign web page cannot play as the local player, and no other client is refused or delayed."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover import UsageError

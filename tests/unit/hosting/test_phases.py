@@ -1,7 +1,5 @@
 """A script's phases lose no confirmed save, whatever the order of elections, crashes and late news."""
 
-from __future__ import annotations
-
 import itertools
 import random
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """A source port never stands for the wrong player, and no other program can use it while it stands for one."""
 
-from __future__ import annotations
-
 import random
 import socket
 import tracemalloc

@@ -1,7 +1,5 @@
 """A queue confirms a save only once it or a newer one is committed, and commits the saves in order."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import sys

@@ -1,7 +1,5 @@
 """A carried connection's bytes arrive once and in order, or it closes. Only the network is simulated."""
 
-from __future__ import annotations
-
 import random
 import socket
 from contextlib import ExitStack, suppress

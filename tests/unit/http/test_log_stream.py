@@ -1,7 +1,5 @@
 """Streaming the log over HTTP does not affect the application's own logging."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

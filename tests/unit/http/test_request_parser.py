@@ -1,7 +1,5 @@
 """The HTTP request parser handles any fragmentation, enforces size limits, and rejects ambiguous requests."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """`ServiceMachine` combines an independent dictionary and queue, and deduplicates writes by idempotency key."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

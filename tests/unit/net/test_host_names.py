@@ -1,7 +1,5 @@
 """Host names and addresses, as typed by users and as encoded in tickets."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """`NamedTransport`: mapping names to addresses, its bounded queue, and wakeups from any thread."""
 
-from __future__ import annotations
-
 import ipaddress
 import threading
 

@@ -327,7 +327,7 @@ def test_the_page_decoder_does_not_import_the_library():
     modules = {alias.name for node in ast.walk(tree) if isinstance(node, ast.Import) for alias in node.names}
     modules |= {node.module or "" for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)}
     assert {name.partition(".")[0] for name in modules} == {
-        "__future__", "math", "re", "dataclasses", "pathlib", "typing", "cbor2",
+        "math", "re", "dataclasses", "pathlib", "typing", "cbor2",
     }  # fmt: skip
 
 

@@ -3,8 +3,6 @@
 To regenerate `data/golden_codes.json`, run `python -m tests.unit.net.test_wire_format_codes` and review the diff.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from hashlib import blake2s

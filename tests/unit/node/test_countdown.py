@@ -1,7 +1,5 @@
 """The decision between counting down and waiting, as a table of cases."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The cases of the rules for two generations that meet."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

@@ -1,7 +1,5 @@
 """A member freezes the heap while it is open, and never undoes the application's own `gc.freeze()`."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """What is certain when a log is compared with that of another generation."""
 
-from __future__ import annotations
-
 import pytest
 
 import failover

@@ -1,7 +1,5 @@
 """Which choices a split offers, and when an earlier choice is void."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the approval of joiners, secret rotation and invites, and which actions a member may request."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """The calls with which a game keeps Windows and macOS awake. Linux has a test on a real bus."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Tests that `LeaseClock` detects a paused virtual machine, but does not mistake a preempted thread for one."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import os

@@ -1,7 +1,5 @@
 """Tests joining and leaving, and the log records that describe membership changes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from types import SimpleNamespace
 

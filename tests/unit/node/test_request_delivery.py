@@ -5,8 +5,6 @@ random prefix of its predecessor's uncommitted entries. Random fakes replace the
 server function. Each caller's outcome is then compared with what was actually applied.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

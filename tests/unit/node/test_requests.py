@@ -1,7 +1,5 @@
 """The bookkeeping of requests, without a running member."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

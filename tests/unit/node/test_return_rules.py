@@ -1,7 +1,5 @@
 """The cases of the rules for an answer to an inquiry."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

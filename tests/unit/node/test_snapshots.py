@@ -1,7 +1,5 @@
 """The parts of taking and receiving snapshots that need no running member."""
 
-from __future__ import annotations
-
 import hashlib
 import signal
 import sys

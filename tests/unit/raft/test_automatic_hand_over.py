@@ -1,7 +1,5 @@
 """A leader that cannot act as the host automatically hands over to a member that can."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, Term

@@ -3,8 +3,6 @@
 Clusters are written as in support/cluster_notation.py, and a link as the letters of its two ends.
 """
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -3,8 +3,6 @@
 A "symptom" cites a bug in another Raft implementation.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Fast retransmit: a lost append is resent on the first rejection that reveals it, at most once per round trip."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The fittest voter becomes the next host even if its log is behind, but the game never waits long for it."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.raft.messages import HandOver

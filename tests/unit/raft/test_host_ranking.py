@@ -1,7 +1,5 @@
 """How the leader ranks members by fitness, and how rank affects elections and hand-overs."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Deterministic multi-member scenarios for bugs in other Raft implementations."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

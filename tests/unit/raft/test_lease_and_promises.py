@@ -1,7 +1,5 @@
 """Promises, leases and lease-based reads. A "symptom" cites a bug in another Raft implementation."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

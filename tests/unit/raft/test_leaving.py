@@ -1,7 +1,5 @@
 """The cluster stays available while members close, crash and return one after another."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, Term

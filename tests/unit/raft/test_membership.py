@@ -1,7 +1,5 @@
 """Property tests of simple and joint memberships against brute force over all subsets of members."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

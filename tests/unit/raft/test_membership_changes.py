@@ -1,7 +1,5 @@
 """Membership changes in the Raft core (Raft, 6). A "symptom" cites a bug in another Raft implementation."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, MemberId, Term

@@ -1,7 +1,5 @@
 """The leader's replication progress for one follower: the in-flight window, indexes and retransmission backoff."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The length of a promise follows each member's latency, and backs off after a lost lease."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Property tests of the majority functions against slow but obviously correct implementations."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

@@ -1,7 +1,5 @@
 """Linearizable reads that a quorum confirms in a heartbeat round (dissertation, 6.4)."""
 
-from __future__ import annotations
-
 from failover.ids import LogIndex, Term
 from failover.raft.effects import ReadAnswer
 from failover.raft.membership import Membership

@@ -1,7 +1,5 @@
 """Exit notices and resignations void promises at once, and nothing else does."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 
 import pytest

@@ -1,7 +1,5 @@
 """The time that applying the log takes decides when a snapshot is due, and when a joiner may vote."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

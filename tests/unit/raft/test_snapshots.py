@@ -1,7 +1,5 @@
 """Snapshots and log compaction (Raft, 7). A "symptom" cites a bug in another Raft implementation."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from itertools import pairwise
 

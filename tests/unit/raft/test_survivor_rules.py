@@ -1,7 +1,5 @@
 """The survivor of two voters, as leader. The model checker checks the rules in every order of events."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 
 from failover.raft.core import Core

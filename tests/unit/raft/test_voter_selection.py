@@ -3,8 +3,6 @@
 support/cluster_notation.py explains how clusters are written.
 """
 
-from __future__ import annotations
-
 import re
 
 import pytest

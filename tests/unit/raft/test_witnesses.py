@@ -1,7 +1,5 @@
 """A witness votes and stores the log, but never becomes the host."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

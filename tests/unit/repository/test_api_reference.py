@@ -1,7 +1,5 @@
 """The generated reference matches the current docstrings and `--help` texts, and covers the whole public API."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

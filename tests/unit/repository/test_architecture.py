@@ -4,8 +4,6 @@
 no test runs. The last tests inject violations to verify that the rules detect them.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 from collections.abc import Iterator
@@ -31,7 +29,7 @@ SOURCES = sorted(
 # The standard modules that the Raft core may import. Modules that access clocks, disks, sockets, the environment
 # or random numbers are excluded, so think twice before adding one.
 PURE_LIBRARY = {
-    "__future__", "abc", "bisect", "collections", "contextlib", "dataclasses", "enum", "functools", "heapq",
+    "abc", "bisect", "collections", "contextlib", "dataclasses", "enum", "functools", "heapq",
     "hashlib", "itertools", "math", "operator", "struct", "types", "typing",
 }  # fmt: skip
 IMPURE_BUILTINS = {"open", "print", "input", "hash", "id", "exec", "eval", "__import__"}
@@ -299,7 +297,7 @@ def test_all_public_names_are_listed():
     names = {
         alias.asname or alias.name
         for node in tree.body
-        if isinstance(node, ast.ImportFrom) and node.module != "__future__"
+        if isinstance(node, ast.ImportFrom)
         for alias in node.names
     }
     listed = [name for name in failover.__all__ if not name.startswith("__")]

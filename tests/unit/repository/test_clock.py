@@ -1,7 +1,5 @@
 """All timers use one monotonic clock, never the wall clock."""
 
-from __future__ import annotations
-
 import ast
 import runpy
 import sys

@@ -1,7 +1,5 @@
 """The documentation's links and references resolve, and its programs are tested."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

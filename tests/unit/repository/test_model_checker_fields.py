@@ -2,8 +2,6 @@
 tier.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.simulation.model_checker.__main__ import explore

@@ -1,7 +1,5 @@
 """Packages are layered: each may import only from lower layers. Type-only imports count, too."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

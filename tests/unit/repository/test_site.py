@@ -1,7 +1,5 @@
 """MkDocs builds the documentation without broken links, and the site loads no external resources."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`python -m tests` leaves no test out, keeps real-time tests apart, and reports failures."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests import stages

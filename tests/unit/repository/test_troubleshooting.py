@@ -1,7 +1,5 @@
 """Every message that a troubleshooting page quotes appears verbatim in the library."""
 
-from __future__ import annotations
-
 import ast
 import re
 

@@ -1,7 +1,5 @@
 """The wheel that users install."""
 
-from __future__ import annotations
-
 import zipfile
 
 from hatchling.build import build_wheel

@@ -1,7 +1,5 @@
 """When `poll` pauses for the room's thread, and for how long, on a simulated clock."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

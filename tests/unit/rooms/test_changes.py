@@ -1,7 +1,5 @@
 """A change reproduces the host's state exactly, is small, and takes effect as a whole or not at all."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The rules of the chess and coin games in docs/examples."""
 
-from __future__ import annotations
-
 import importlib.util
 
 import pytest

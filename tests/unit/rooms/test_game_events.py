@@ -1,7 +1,5 @@
 """Each player gets the events of `ctx.emit` once and in order, with the change that caused them."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover import UsageError

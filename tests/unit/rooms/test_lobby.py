@@ -1,7 +1,5 @@
 """The state that outlasts matches, and the choice between playing and watching."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

@@ -1,7 +1,5 @@
 """Moves, timers, hooks and seats, tested through `LocalRoom` and a room's referee and state machine."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 

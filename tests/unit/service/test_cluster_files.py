@@ -1,7 +1,5 @@
 """Creating and parsing the cluster file, including copies that an editor has re-encoded or a user has mistyped."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """The sidecar's client libraries, which users copy into their games."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

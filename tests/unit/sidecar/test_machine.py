@@ -1,7 +1,5 @@
 """The sidecar's state machine: a stable storage format, snapshots in chunks of any size, and canonical JSON."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

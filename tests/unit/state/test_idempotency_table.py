@@ -1,7 +1,5 @@
 """Tests `IdempotencyTable`: lookups, eviction, and that an evicted key is never mistaken for a new one."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import cbor2

@@ -1,7 +1,5 @@
 """The shortcuts that recognize, encode and decode application commands agree with the general codec."""
 
-from __future__ import annotations
-
 import cbor2
 import pytest
 from hypothesis import given

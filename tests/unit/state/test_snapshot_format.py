@@ -1,7 +1,5 @@
 """Tests the snapshot framing, which is standard CBOR that is encoded incrementally."""
 
-from __future__ import annotations
-
 from itertools import accumulate, pairwise
 
 import cbor2

@@ -1,7 +1,5 @@
 """Tests that a snapshot's tables are validated like a message, and that an invalid one changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests the compatibility checks for rules versions and feature levels, and the log entry that upgrades them."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

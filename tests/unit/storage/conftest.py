@@ -1,7 +1,5 @@
 """Fixtures for the storage tests: a reopenable instance of each implementation, and sample values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

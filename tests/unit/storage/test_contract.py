@@ -1,7 +1,5 @@
 """The `Storage` contract (failover/storage/contract.py), tested against every implementation."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.errors import StorageFailed

@@ -3,8 +3,6 @@
 make_golden.py writes `data/golden.db`. A failure here means that players who update would lose their games.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Inspecting a storage file never modifies it, whatever state it is in."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Compares `SqliteStorage` with a simple in-memory model, under random operations and reopens."""
 
-from __future__ import annotations
-
 import shutil
 import tempfile
 from pathlib import Path

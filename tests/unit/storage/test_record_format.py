@@ -1,7 +1,5 @@
 """Storage records round-trip, and invalid bytes raise only MalformedBytes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

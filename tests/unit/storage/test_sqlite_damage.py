@@ -1,7 +1,5 @@
 """Opening a damaged or foreign file raises one clear error and leaves the file unchanged, byte for byte."""
 
-from __future__ import annotations
-
 import os
 import random
 import sqlite3

@@ -1,7 +1,5 @@
 """The `SqliteStorage` file: exclusive locking, atomic creation, permissions, size limits and unusual paths."""
 
-from __future__ import annotations
-
 import gc
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A full or read-only disk causes a one-line error and no partial write. Writing resumes once space is freed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

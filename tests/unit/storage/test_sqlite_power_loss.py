@@ -4,8 +4,6 @@ tears writes.
 Every acknowledged call must survive, and the interrupted call must take effect completely or not at all.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import signal

@@ -1,7 +1,5 @@
 """Storage files open with SQLite 3.48 and later, which read the schema before every SELECT."""
 
-from __future__ import annotations
-
 import sqlite3
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Workarounds for drive caches on macOS and virus scanners on Windows, tested with fakes of both systems."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import sys

@@ -1,7 +1,5 @@
 """Each invariant checker accepts legal behavior and raises at the first illegal step."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

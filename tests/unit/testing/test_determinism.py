@@ -1,7 +1,5 @@
 """`check_deterministic` detects each injected bug in real processes, and reports what went wrong and where."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """`History`, which records client operations and their outcomes, and `check_exactly_once`."""
 
-from __future__ import annotations
-
 import math
 
 import pytest

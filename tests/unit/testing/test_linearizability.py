@@ -1,7 +1,5 @@
 """The linearizability checker accepts valid histories, explains invalid ones, and agrees with brute force."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

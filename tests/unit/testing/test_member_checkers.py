@@ -1,7 +1,5 @@
 """Each of the simulator's member-level checkers accepts legal behavior and rejects violations."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.events import BecomeHost, QuorumLost, StopHost, Stopped

@@ -1,7 +1,5 @@
 """A simulation can run inside the caller's own trio run."""
 
-from __future__ import annotations
-
 import random
 
 import trio

@@ -1,7 +1,5 @@
 """Unit tests for the simulated clock, network, disk and disk writer."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from dataclasses import replace

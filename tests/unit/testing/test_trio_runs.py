@@ -1,7 +1,5 @@
 """`SteppedRun` lets several trio runs share one thread and be stepped explicitly."""
 
-from __future__ import annotations
-
 import gc
 import random
 import threading

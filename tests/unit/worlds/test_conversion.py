@@ -1,7 +1,5 @@
 """Values survive storage unchanged, and a value that cannot be stored gets an error that names the field."""
 
-from __future__ import annotations
-
 import enum
 import hashlib
 import os

@@ -7,8 +7,6 @@ play that may have been confirmed, and that the other side lacks. The rest of th
 docs/internals/forks.md explains the rules, and tests/unit/node/test_fork_rules.py lists their cases.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence
 from dataclasses import KW_ONLY, replace

@@ -1,7 +1,5 @@
 """Verifies the answers to this member's inquiries, and executes the steps that `return_rules` chooses."""
 
-from __future__ import annotations
-
 import hmac
 import math
 from dataclasses import replace

@@ -5,8 +5,6 @@ asked this member or have tried to connect to it. `inquiries` asks them, and `ga
 All of this runs beside the member, so a saved game never waits for it to open.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

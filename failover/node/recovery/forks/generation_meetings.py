@@ -4,8 +4,6 @@ Members of a new generation keep contacting the members that were left behind. T
 messages and `Lineage` messages, from which `histories` computes what this member would lose by moving.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 from typing import NoReturn

@@ -17,8 +17,6 @@ If committed entries would be lost, `begin` raises an error unless `accept_loss`
 `fork_rules` decides what happens when members of different generations meet.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -9,8 +9,6 @@
 Only play in the middle range is a loss. Whatever is unknown widens that range, and counts as play.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 

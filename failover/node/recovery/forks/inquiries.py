@@ -4,8 +4,6 @@ It connects as a joiner does. That authenticates this member's key, but needs no
 no access to the log.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 

@@ -5,8 +5,6 @@ theirs, the forger could get into the real game. A peer is trusted again once it
 proves that it shares the new history's `psk`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Remembers who was kicked at which log index, so that a split can show the kicks that rejoining would undo."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from failover.ids import LogIndex

@@ -3,8 +3,6 @@
 The move itself happens on the member's next start (`node.bootstrap.rejoin`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

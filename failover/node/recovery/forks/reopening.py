@@ -1,7 +1,5 @@
 """`run_member`: keeps a member running for an application, and reopens it when it has to rejoin its game."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractAsyncContextManager
 from typing import Protocol

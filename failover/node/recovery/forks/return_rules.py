@@ -6,8 +6,6 @@ storage without consent. docs/internals/forks.md explains the rules, and tests/u
 their cases.
 """
 
-from __future__ import annotations
-
 import enum
 from dataclasses import KW_ONLY
 

@@ -1,7 +1,5 @@
 """Answers a peer's `Inquiry` with its standing in this member's generation. An inquiry changes nothing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from cryptography.hazmat.primitives.hashes import SHA256

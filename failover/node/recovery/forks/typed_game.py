@@ -1,7 +1,5 @@
 """Tracks which copy of the game the player has asked for, by typing a code or ticket."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 

@@ -11,8 +11,6 @@ that this member does not know, the prompt names the player to ask instead.
 This is policy, not safety. If it fails, the game splits, and `fork_rules` keeps the moves of both sides.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import suppress

@@ -4,8 +4,6 @@ This is policy, not safety. If only the path between two healthy computers fails
 `fork_rules` keeps the moves of both. `outage_watch` gathers the facts and acts on the result.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from enum import Enum
 

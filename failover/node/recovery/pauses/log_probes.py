@@ -5,8 +5,6 @@ vote, and it changes neither their term nor their vote. Its term is far ahead, s
 the logs, and the engine can tell it from the answer to a campaign.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection
 

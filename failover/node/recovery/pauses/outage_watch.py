@@ -9,8 +9,6 @@ A *disturbance* is any sign that this computer may have caused the silence. A me
 leader, and contact with its partner, since the last disturbance. Starting counts as one.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Awaitable, Callable
 from contextlib import suppress

@@ -8,8 +8,6 @@ A member that is far behind after an election has no such entry either, although
 host without it. The time without a host is therefore measured too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

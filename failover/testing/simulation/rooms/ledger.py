@@ -4,8 +4,6 @@ The ledger sees only commands, committed log entries and the states that they le
 library recognizes a retry, or of how it chooses between two copies of a game.
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 from collections import defaultdict

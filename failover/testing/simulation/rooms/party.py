@@ -1,7 +1,5 @@
 """What the laptops and phones of a simulated room share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from random import Random

@@ -4,8 +4,6 @@ A phone polls and calls through one gateway, and moves on to the next when a req
 injected, it also goes dark, and loses connections while a request is in flight.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from random import Random

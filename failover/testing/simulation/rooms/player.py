@@ -1,7 +1,5 @@
 """A simulated player at a laptop, who gets ready for every match and then calls the author's `play`."""
 
-from __future__ import annotations
-
 import reprlib
 from collections.abc import Callable
 from random import Random

@@ -1,7 +1,5 @@
 """The simulated ports that a room opens besides its member's: UDP for short codes, and TCP for phones."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Computers that form a cluster from a `Group`, on the in-memory network."""
 
-from __future__ import annotations
-
 from collections import deque
 from contextlib import suppress
 

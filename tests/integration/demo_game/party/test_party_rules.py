@@ -1,7 +1,5 @@
 """The party game in a simulated room."""
 
-from __future__ import annotations
-
 import pytest
 
 from demo_game.party.rules import SillyQuestions

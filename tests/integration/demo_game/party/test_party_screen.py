@@ -1,7 +1,5 @@
 """The party game's screen, without its window, and phones that lock."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

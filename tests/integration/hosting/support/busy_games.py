@@ -1,7 +1,5 @@
 """A game that saves in every frame and then loses its host, in virtual time."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from hashlib import sha256
 from random import Random

@@ -1,7 +1,5 @@
 """Programs that poll a `Hosting` in virtual time, and check the order of its events."""
 
-from __future__ import annotations
-
 import trio
 
 from failover import BecomeHost, HostChanged, StopHost

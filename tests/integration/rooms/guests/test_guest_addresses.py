@@ -1,7 +1,5 @@
 """The QR code holds an address that works, and a reverse proxy can carry guests."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

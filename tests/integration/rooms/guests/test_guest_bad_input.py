@@ -1,7 +1,5 @@
 """A gateway refuses bad requests quickly and clearly, and the game is unaffected."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """Only a token or an owner at a computer gives a phone a guest's seat, and with it the guest's secrets."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

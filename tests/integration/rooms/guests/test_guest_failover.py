@@ -1,7 +1,5 @@
 """A guest's moves count once, and the guest keeps the seat, whichever member fails."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

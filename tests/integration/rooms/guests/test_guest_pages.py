@@ -1,7 +1,5 @@
 """A gateway serves the files of its page, and no others."""
 
-from __future__ import annotations
-
 import mimetypes
 import sys
 

@@ -1,7 +1,5 @@
 """A dark screen is not a departure, and a closed tab does not hold up the room for ever."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A guest is an ordinary player, who sees only their own part of the game."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -1,7 +1,5 @@
 """In a streamed game, a phone follows the ticks, and is answered only when there is something new for it."""
 
-from __future__ import annotations
-
 import itertools
 
 import pytest

@@ -1,7 +1,5 @@
 """A disk that can fill up or be slow, in virtual time."""
 
-from __future__ import annotations
-
 from collections import deque
 from functools import partial
 

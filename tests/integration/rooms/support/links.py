@@ -1,7 +1,5 @@
 """Links with limited bandwidth, in virtual time."""
 
-from __future__ import annotations
-
 import trio
 
 HEADERS_SIZE = 42

@@ -1,7 +1,5 @@
 """Guests for tests in virtual time. Their requests pass through the real HTTP server, over in-memory streams."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

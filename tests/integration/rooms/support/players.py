@@ -1,7 +1,5 @@
 """Several players' programs on an in-memory network, for tests of whole rooms in virtual time."""
 
-from __future__ import annotations
-
 import trio
 
 import failover

@@ -1,7 +1,5 @@
 """A streamed game of adjustable size, and measurements of what its players see."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, field
 

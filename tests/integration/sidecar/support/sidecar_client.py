@@ -1,7 +1,5 @@
 """Sidecars that run in virtual time, and fake games that connect to them over in-memory streams."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from functools import partial

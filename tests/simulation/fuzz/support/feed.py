@@ -4,8 +4,6 @@ Numbers are short and byte strings are length-prefixed, so inputs stay meaningfu
 or splices them. `Row` is the inverse of `Feed`, and is used to build seed inputs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 

@@ -4,8 +4,6 @@ It holds what an attacker could plausibly hold: a ticket, or the private key and
 processes incoming datagrams only as far as needed to keep its channels open.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ The parsers and the stateful protocol code are instrumented, so that libFuzzer k
 new branches. libFuzzer terminates its process when its time is up or an input fails.
 """
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os

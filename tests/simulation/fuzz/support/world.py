@@ -4,8 +4,6 @@ Channels are installed without a handshake, so that one input takes only a milli
 sends is recorded and checked: it must parse as valid frames, and must not go to addresses that did not solicit it.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import random
 from collections import Counter

@@ -1,7 +1,5 @@
 """Feeds invalid packets to a tunnel's parser and channel, and arbitrary bytes to the check of web pages."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from failover import MalformedBytes

@@ -4,8 +4,6 @@ The sender, Alice, is authenticated, so her frames reach the parser. She could b
 game, or a stranger who found a ticket. Nothing that she sends to Bob may affect his connection to Carol.
 """
 
-from __future__ import annotations
-
 import hashlib
 
 from failover.errors import MalformedBytes

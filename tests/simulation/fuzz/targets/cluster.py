@@ -5,8 +5,6 @@ checker violations are ignored. However, no message may crash another member, ex
 assertions (`CONTRADICTIONS`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -4,8 +4,6 @@ A stranger must get no response. A sender that knows the entry key must get no m
 not be able to cause traffic to any other address.
 """
 
-from __future__ import annotations
-
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305
 
 from failover.errors import MalformedBytes

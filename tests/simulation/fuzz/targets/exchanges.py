@@ -1,7 +1,5 @@
 """Fuzz targets for both sides of the short code protocol, for the game list, and for LAN announcements."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 

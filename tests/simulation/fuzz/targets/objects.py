@@ -4,8 +4,6 @@ An input that starts with a zero byte seeds a mutation of a valid state's tables
 more often than changed bytes do. Any other input is the state itself.
 """
 
-from __future__ import annotations
-
 import functools
 import random
 import sys

@@ -4,8 +4,6 @@ Their messages must not reach the log, apart from what an invite permits. All of
 stay active, and the cluster must work normally afterward.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from failover.errors import MalformedBytes

@@ -4,8 +4,6 @@ A parser must return a value or raise its one documented exception. If a format 
 the parsed value must reproduce the input exactly.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import math

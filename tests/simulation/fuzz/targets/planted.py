@@ -1,7 +1,5 @@
 """A deliberate bug that needs a specific four-byte prefix, which only a coverage-guided fuzzer finds quickly."""
 
-from __future__ import annotations
-
 
 def run(data: bytes) -> None:
     """Raise for inputs that begin with `boom`. Each byte has its own branch, as in a typical parser."""

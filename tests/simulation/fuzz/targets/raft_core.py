@@ -4,8 +4,6 @@ Members trust each other, so a malicious one can win an election or corrupt a lo
 crash another member: the core must raise nothing except the assertions in `CONTRADICTIONS`.
 """
 
-from __future__ import annotations
-
 import types
 import typing
 from collections.abc import Sequence

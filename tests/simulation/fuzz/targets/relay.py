@@ -1,7 +1,5 @@
 """Fuzz targets for the relay's parsers and its server, and for a joiner's client that faces a malicious relay."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from failover.errors import BadAddress, BadTicket, MalformedBytes

@@ -1,7 +1,5 @@
 """A fuzz target for the parsers of a router's PCP, NAT-PMP and UPnP replies."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 

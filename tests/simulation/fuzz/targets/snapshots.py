@@ -5,8 +5,6 @@ arrives later must be accepted. A well-formed snapshot with false contents is ac
 host. The member may then stop, but only with an error that an application can show to its user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

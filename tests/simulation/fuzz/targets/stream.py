@@ -1,7 +1,5 @@
 """Feeds invalid messages to the parsers of streamed ticks, to a receiver, and to the host's flow control."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from failover import MalformedBytes

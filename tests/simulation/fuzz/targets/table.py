@@ -1,7 +1,5 @@
 """All fuzz targets by name. A target is a function that takes bytes and raises an exception if it finds a bug."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

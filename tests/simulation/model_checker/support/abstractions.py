@@ -6,8 +6,6 @@ deliver any message any number of times. Explorer actions also replace the polic
 Everything else is the production core.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -9,8 +9,6 @@ one rule models loss, delay, reordering and duplication. A message is discarded 
 response when its receiver has durably moved to a later term, and any other message when its sender has as well.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import NamedTuple
 

@@ -9,8 +9,6 @@ The traversal is generic, so it picks up new fields of the core automatically. I
 that field is listed in `TIMES` or `DURATIONS`.
 """
 
-from __future__ import annotations
-
 import marshal
 from collections import deque
 from collections.abc import Callable, Hashable

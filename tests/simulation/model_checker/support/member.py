@@ -4,8 +4,6 @@ A member has no reference to the others: each step returns the messages that it 
 `freezing.py`).
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from hashlib import sha256

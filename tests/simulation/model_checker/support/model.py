@@ -1,7 +1,5 @@
 """Defines a model: its members, the actions allowed and their budgets, and the bounds of the search."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 

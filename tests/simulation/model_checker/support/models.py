@@ -1,7 +1,5 @@
 """The models to explore. Each covers one part of the protocol and allows only the actions that affect it."""
 
-from __future__ import annotations
-
 from failover.ids import MemberId
 from tests.simulation.model_checker.support.model import (
     EXACT,

@@ -1,7 +1,5 @@
 """Mutation tests for the model checker: bugs that it must find, each with a shortest counterexample."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace

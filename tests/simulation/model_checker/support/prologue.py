@@ -1,7 +1,5 @@
 """Builds an initial state that already has a host, so that searches do not have to explore the first election."""
 
-from __future__ import annotations
-
 from failover.ids import Term
 from failover.raft.messages import PeerCommitment
 from tests.simulation.model_checker.support.cluster import Cluster, StateParts

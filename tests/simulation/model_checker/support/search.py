@@ -5,8 +5,6 @@ that led to it are stored too, for reconstructing the trace. There is no symmetr
 determines its rank and clock rate, so states that differ only in names are treated as distinct.
 """
 
-from __future__ import annotations
-
 import time
 from array import array
 from dataclasses import dataclass, field

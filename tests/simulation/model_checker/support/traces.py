@@ -1,7 +1,5 @@
 """Formats a counterexample as a readable trace: each action, its time, and the member states that it changed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -5,8 +5,6 @@ Subclasses decide only how long things take and where messages go: `Bench` for a
 subclasses of `Process` for scripts and for the seeded simulation.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ An ordinary run mixes all faults. Each of the other kinds is tuned to expose one
 in the docstring of the method that builds its plan.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The checker keeps its own records in true time, based on the messages that members decide to send.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass

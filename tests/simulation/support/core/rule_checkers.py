@@ -5,8 +5,6 @@ what must be durable before a message is sent, which entries a leader may commit
 contents of snapshots, linearizable reads and memory bounds.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Sequence
 

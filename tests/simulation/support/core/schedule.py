@@ -3,8 +3,6 @@
 The schedule is determined by the seed and the plan. It does not depend on the properties that the checkers verify.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 

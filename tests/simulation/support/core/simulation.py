@@ -6,8 +6,6 @@ restart, and links fail in one or both directions. This module provides the faul
 happen.
 """
 
-from __future__ import annotations
-
 import random
 import zlib
 from collections import Counter

@@ -4,8 +4,6 @@ In the recovery phase, a quorum is healthy and must make progress. The other mem
 or reachable in one direction only, and must not disrupt the quorum.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Callable

@@ -3,8 +3,6 @@
 Scripts and the seeded simulation share this. Each adds its own network and disk timing.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from collections.abc import Callable
 from functools import partial

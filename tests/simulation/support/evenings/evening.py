@@ -1,7 +1,5 @@
 """The setting of an evening: friends with laptops on one Wi-Fi, who play any game in virtual time."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import contextmanager
 

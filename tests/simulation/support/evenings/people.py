@@ -1,7 +1,5 @@
 """The laptops and phones of an evening. They act only when the script says so, and record what they are shown."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from contextlib import asynccontextmanager

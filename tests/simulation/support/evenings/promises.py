@@ -7,8 +7,6 @@
 - If I am kicked, I am told, I keep my saved game or an archive, and only a new invitation gets me back in.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 from pathlib import Path

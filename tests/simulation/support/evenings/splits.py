@@ -5,8 +5,6 @@
 - Once I have chosen to keep my game, I am not asked about that copy again.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from failover.node.recovery.forks.generation_meetings import EXPIRY_S

@@ -1,7 +1,5 @@
 """Checks that paused players who share one history stay together, whichever of them chooses to continue."""
 
-from __future__ import annotations
-
 TOGETHER_S = 25.0
 CHOICE_GAPS_S = (0.0, 0.002, 0.02, 0.2, 1.0)
 

@@ -1,7 +1,5 @@
 """The script of one random evening, at the end of which every friend must get into one game."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import zlib

@@ -1,7 +1,5 @@
 """Checks that a live game's code or ticket gets a player in, with their seat, or gives the true reason."""
 
-from __future__ import annotations
-
 from failover import NotAdmitted
 from failover.rooms import RoomClosed, Split
 

@@ -1,7 +1,5 @@
 """A streamed game whose state identifies every call that has led to it, on whichever hosts those ran."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from failover.rooms import Game, InvalidMove, action, move, tick, timer

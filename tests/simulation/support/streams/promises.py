@@ -3,8 +3,6 @@
 Nothing here knows how a host chooses the state from which it continues.
 """
 
-from __future__ import annotations
-
 from failover.rooms import EventsMissed, GameEvent, InvalidMove
 from failover.rooms.protocol.answers import OUTDATED
 from failover.rooms.protocol.event_log import KEPT_MAX

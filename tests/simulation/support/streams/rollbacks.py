@@ -1,7 +1,5 @@
 """Reports how often and how far host migrations move the view of a streamed game back."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """One seeded run of a streamed game: a run of `simulate`, in which every screen is checked in every frame."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass, fields, replace
 

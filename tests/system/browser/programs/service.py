@@ -4,8 +4,6 @@ Prints their URLs as JSON, then logs each line of standard input until it closes
 restart them from their storage files.
 """
 
-from __future__ import annotations
-
 import json
 import logging
 import sys

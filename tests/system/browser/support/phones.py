@@ -1,7 +1,5 @@
 """Plays as a guest in a phone-sized Chromium or WebKit."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Callable, Iterator, Mapping

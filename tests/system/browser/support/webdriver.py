@@ -1,7 +1,5 @@
 """A minimal W3C WebDriver client (JSON over HTTP) that drives a real Chromium. `webkit` adds WebKitGTK."""
 
-from __future__ import annotations
-
 import base64
 import json
 import os

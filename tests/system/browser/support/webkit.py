@@ -3,8 +3,6 @@
 It has no headless mode, so each browser gets its own X server, with a window manager that can minimize it.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 import subprocess

@@ -8,8 +8,6 @@ its address. Like the rest of the lab, it requires root on Linux.
 `Homes.emulate` starts this process and controls it with JSON lines; see tests/system/support/children.py.
 """
 
-from __future__ import annotations
-
 import fcntl
 import gc
 import json

@@ -7,8 +7,6 @@ delay_file: While this file exists, it holds the number of seconds by which each
 hurries_moves: Report no member as connected. Otherwise a page waits before it leaves a laptop that still runs.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from contextlib import suppress

@@ -8,8 +8,6 @@ The client has no read timeout, so only `HostChanged` frees it from a lost host.
     freeze [WORD]   on the host, add the word to the world, and stop the process just before the save
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import os

@@ -1,7 +1,5 @@
 """A member process for the lab: the process tests' worker, extended to make and time requests at a fixed rate."""
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Foreign TCP traffic that competes with a game for a member's link."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

@@ -1,7 +1,5 @@
 """Runs a game that counts taps, with a laptop in each namespace of a `Lan`, and with real browsers as phones."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

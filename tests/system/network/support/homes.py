@@ -40,8 +40,6 @@ connection and assign a different source port to the member's datagrams for that
 would then miss the hole.
 """
 
-from __future__ import annotations
-
 import itertools
 import socket
 from collections.abc import Iterator

@@ -8,8 +8,6 @@
 The LAN carries only IPv4, and is lossless until `degrade`. For delay and jitter, use `homes` and `emulator`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from tests.system.network.support.namespaces import Namespaces, inside, ip, realtime_prefix, run, set_kernel_values

@@ -1,7 +1,5 @@
 """Laptops on a `Lan` that play the guessing game or Hexhold in a terminal, and lose their link or their power."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import signal

@@ -7,8 +7,6 @@ duplication and reordering. The random choices for a datagram depend only on the
 of earlier datagrams on that route.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import random

@@ -1,7 +1,5 @@
 """Runs miniupnpd, the port mapping daemon of many routers, in the router namespace of a `Home`."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Creates and cleans up network namespaces, and runs commands and opens sockets inside them."""
 
-from __future__ import annotations
-
 import ctypes
 import itertools
 import os

@@ -1,7 +1,5 @@
 """Runs nginx with TLS in front of some laptops, with the configuration that the manual gives."""
 
-from __future__ import annotations
-
 import datetime
 import re
 import subprocess

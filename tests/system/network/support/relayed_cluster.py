@@ -1,7 +1,5 @@
 """Runs a real `failover relay` and a cluster whose members join by internet code, each in its own namespace."""
 
-from __future__ import annotations
-
 import http.client
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Runs the samples, exactly as printed, on laptops that are network namespaces."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 from contextlib import ExitStack

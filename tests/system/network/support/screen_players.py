@@ -1,7 +1,5 @@
 """Players of `screens_game.py` who use only the mouse and the keyboard, in a game's window or in xterm."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

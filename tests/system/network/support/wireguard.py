@@ -4,8 +4,6 @@ The layouts follow section 5.4 of the WireGuard paper. The library does not use 
 the library's handshake and cookies interoperate with an independent implementation.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

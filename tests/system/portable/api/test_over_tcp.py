@@ -1,7 +1,5 @@
 """Tests the TCP transport in docs/low-level/custom-transport.md with real members and real connections."""
 
-from __future__ import annotations
-
 import re
 from contextlib import AsyncExitStack
 from types import SimpleNamespace

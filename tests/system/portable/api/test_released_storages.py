@@ -1,7 +1,5 @@
 """Tests that storage files written by released versions still open with all their data."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Short codes and listed games over real sockets."""
 
-from __future__ import annotations
-
 import socket
 from functools import partial
 

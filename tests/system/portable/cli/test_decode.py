@@ -1,7 +1,5 @@
 """`failover decode` reads what tcpdump captured from real members."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

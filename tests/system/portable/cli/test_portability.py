@@ -1,7 +1,5 @@
 """The `failover` command copes with Windows' encodings, signals, consoles and file locking."""
 
-from __future__ import annotations
-
 import codecs
 import json
 import logging

@@ -1,7 +1,5 @@
 """`failover witness`, tested in-process: it serves many games, and a failure in one does not affect the others."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Files from released versions of Hexhold still work: replays verify, and saved games resume."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

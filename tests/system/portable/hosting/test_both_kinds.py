@@ -1,7 +1,5 @@
 """A server in the player's process and a server script load, save and advise alike."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """A server script's output and errors reach its author, and so do warnings about common mistakes."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Until a script saves its world again, every opening reads the world's constants as the first one did."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

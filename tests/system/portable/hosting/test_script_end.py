@@ -1,7 +1,5 @@
 """A server script ends its game with `host.end`."""
 
-from __future__ import annotations
-
 import socket
 
 import pytest

@@ -1,7 +1,5 @@
 """Only the script's own process can serve, and neither its exit nor its children lose a save."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

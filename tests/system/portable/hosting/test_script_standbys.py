@@ -1,7 +1,5 @@
 """The players learn in advance that a computer cannot run the server script."""
 
-from __future__ import annotations
-
 import os
 import signal
 from contextlib import suppress

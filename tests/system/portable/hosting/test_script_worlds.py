@@ -1,7 +1,5 @@
 """The entries of `state_types` work in a server script's process, across a migration."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.waiting import wait_for

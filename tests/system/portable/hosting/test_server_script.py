@@ -1,7 +1,5 @@
 """The library runs a game's server script on the host, and carries its clients' traffic."""
 
-from __future__ import annotations
-
 import os
 import random
 import socket

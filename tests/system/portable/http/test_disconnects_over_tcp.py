@@ -1,7 +1,5 @@
 """Disconnects and half-closes on real sockets, whose behavior the in-memory streams only imitate."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import trio

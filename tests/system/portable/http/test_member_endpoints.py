@@ -1,7 +1,5 @@
 """`serve_http` on a real socket."""
 
-from __future__ import annotations
-
 import pytest
 import trio
 

@@ -4,8 +4,6 @@ Without this protection, about one interrupt in forty hits a busy host inside `p
 appended but before it is queued for the disk. The member then fails an assertion and does not hand over.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

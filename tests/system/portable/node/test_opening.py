@@ -1,7 +1,5 @@
 """Tests failures and interruptions while a member opens, under trio or in its own thread."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

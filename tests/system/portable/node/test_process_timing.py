@@ -1,7 +1,5 @@
 """Tests the Windows and macOS calls that keep a member's timers accurate. The system libraries are mocks."""
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from collections.abc import Iterator

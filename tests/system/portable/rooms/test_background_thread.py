@@ -1,7 +1,5 @@
 """Rooms in a background thread, used from a plain loop and from asyncio, over real sockets."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

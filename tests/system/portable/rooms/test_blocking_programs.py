@@ -1,7 +1,5 @@
 """A room's own thread keeps running while the program's callbacks or its terminal are blocked."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math

@@ -1,7 +1,5 @@
 """The supervisor kills a command and all its descendants, on request or when the lease expires."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """The monitor proxies its page's requests to the configured members, and grants no additional permissions."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """A program that opens a storage file of a newer version."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Killing a process at any moment loses no acknowledged write and leaves no partial one."""
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

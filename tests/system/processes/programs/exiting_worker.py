@@ -1,7 +1,5 @@
 """A worker that can crash, fork, exec and close its descriptors on request."""
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import os

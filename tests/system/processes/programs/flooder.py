@@ -5,8 +5,6 @@ precomputed, and both the rate and the duration are capped. At the end, one line
 received.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import socket

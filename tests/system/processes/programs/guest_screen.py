@@ -1,7 +1,5 @@
 """A shared screen for a game in which guests count their taps, controlled as a `Child`."""
 
-from __future__ import annotations
-
 import json
 import os
 import sys

@@ -1,7 +1,5 @@
 """A worker with a large state. Each `fill N` command adds a mebibyte; other commands are only counted."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random

@@ -5,8 +5,6 @@ depend on what `failover` reports. nginx is a hard case, because its workers out
 their environment. Requires Linux, root and nginx.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -5,8 +5,6 @@ to its journal, works briefly, and then writes `done` if the queue accepted the 
 not.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

@@ -4,8 +4,6 @@ Each machine is a network namespace. The supervised command appends a timestamp 
 must never run on two machines at once, and must restart soon after each fault. Requires Linux and root.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -1,7 +1,5 @@
 """A command for `service_faults` that logs a timestamp every 5 ms, as does a daemon child that it forks."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

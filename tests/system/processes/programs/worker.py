@@ -5,8 +5,6 @@ worker appends each acknowledged request to a journal before reporting it. It ti
 callback with CLOCK_BOOTTIME, which includes suspended time and is shared by all processes on the computer.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

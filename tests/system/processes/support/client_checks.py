@@ -4,8 +4,6 @@ The games in client_games/ start a sidecar, make a request and print the outcome
 file `close` exists, and then keep running, as an engine's editor does.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

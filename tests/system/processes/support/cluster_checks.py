@@ -1,7 +1,5 @@
 """Helpers that wait for worker processes and compare their states."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Ways to destroy a member without exiting its process, shared by the exit notice tests and the torture test."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

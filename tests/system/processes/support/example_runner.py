@@ -1,7 +1,5 @@
 """Runs several copies of an example program from the docs."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Opens the window examples on a virtual X display, reads what they show, and sends them clicks and keys."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -5,8 +5,6 @@ and returns the server's count. Both raise ConnectionError if the server does no
 `frameworks` extra are imported late, so that the tests can be collected without them.
 """
 
-from __future__ import annotations
-
 import socket
 import uuid
 from contextlib import ExitStack, closing, contextmanager

@@ -1,7 +1,5 @@
 """Plays Hexhold in a terminal, in a process of its own."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """A three-member service on this computer, controlled through the `failover` command."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

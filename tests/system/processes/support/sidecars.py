@@ -1,7 +1,5 @@
 """Starts real sidecars, and provides a minimal client that speaks their protocol of JSON lines over TCP."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -3,8 +3,6 @@
 Each player is a bot that prints the number of every step it makes.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

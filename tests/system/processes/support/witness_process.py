@@ -1,7 +1,5 @@
 """Runs `failover witness` as a subprocess and collects its output."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Plays the mine with its own UDP server and `share_hosting`. The server confirms a move once it is saved."""
 
-from __future__ import annotations
-
 import json
 import socket
 from collections import deque

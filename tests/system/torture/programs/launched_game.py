@@ -1,7 +1,5 @@
 """Plays the mine with `launch`, whose window is replaced by the player's records."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """The world of the game that is played all evening. It knows nothing about failover."""
 
-from __future__ import annotations
-
 import zlib
 
 TICK_RATE = 30

@@ -4,8 +4,6 @@ Its arguments are the server's host and port, and the file of its launcher's rec
 file, shows its view in a file beside it, and takes requests such as `dump` from another.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """The mine's server script. It takes moves over TCP, confirms each once it is saved, and sends views over UDP."""
 
-from __future__ import annotations
-
 import json
 import socket
 import threading

@@ -4,8 +4,6 @@ It reads these commands, each of which stands for a button: `kick NAME`, `choose
 command `dump` records the world, and `end` asks a server script to end the game.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import logging

@@ -1,7 +1,5 @@
 """Plays the mine in a room, with a streamed loop, a static map, a timer, events and phones."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 

@@ -1,7 +1,5 @@
 """Plays the mine against `mine_server`, which the library runs and to which it carries the connections."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

@@ -1,7 +1,5 @@
 """The torture test's worker: a member process with its own clients, a drifting clock and record files."""
 
-from __future__ import annotations
-
 import json
 import os
 import random

@@ -3,8 +3,6 @@
 The checks see only the workers' records, and know nothing about the injected faults.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterable

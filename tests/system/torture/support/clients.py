@@ -3,8 +3,6 @@
 Each client has its own seeded RNG. An operation that gets no definite response is recorded as unknown.
 """
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Awaitable, Callable

@@ -4,8 +4,6 @@ Promises assume that clock rates are within 10% of true time. True time is the c
 the only clock used in the test's records.
 """
 
-from __future__ import annotations
-
 import time
 
 import trio

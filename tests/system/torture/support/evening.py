@@ -4,8 +4,6 @@ The evening consists of rounds. Each injects overlapping faults, repairs them, a
 return is playing one game again. The driver acts only on what the screens show, as the players would.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 import signal

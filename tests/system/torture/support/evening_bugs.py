@@ -1,7 +1,5 @@
 """Bugs that an evening of play must detect. Each is patched into all laptops of one run."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections import deque

@@ -4,8 +4,6 @@ Every move, timer and lap adds an entry to the world's history. A reply or an ev
 at which the last world of the evening must still have it.
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 import re

@@ -4,8 +4,6 @@ A fault phase (a "storm") is a list of faults. It includes one fault of every ki
 covers them all. The remaining faults and the order are random.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass

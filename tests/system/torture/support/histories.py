@@ -3,8 +3,6 @@
 A call without a return has an unknown outcome: it may have taken effect, even if its process was killed.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from pathlib import Path

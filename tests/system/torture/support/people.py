@@ -1,7 +1,5 @@
 """The people of an evening. Each has a device on the LAN, on which one process after another runs the game."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

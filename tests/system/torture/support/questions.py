@@ -3,8 +3,6 @@
 An unexplained question is not a violation, because a busy computer causes faults of its own. It deserves a look.
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 import math

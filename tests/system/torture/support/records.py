@@ -5,8 +5,6 @@ during that call leaves at most one unterminated line, which readers ignore. Tha
 means that the operation never started, and a truncated return record leaves its outcome unknown.
 """
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

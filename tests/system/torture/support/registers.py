@@ -4,8 +4,6 @@ The record is part of the replicated state, so the members must agree on it; `ch
 clients saw. It grows during the run, and operations beyond the limits below are refused.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@ The test runs in real time, so two runs with the same seed differ in timing. The
 same.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import json

@@ -2,8 +2,6 @@
 turn.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from contextlib import suppress

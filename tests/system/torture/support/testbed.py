@@ -5,8 +5,6 @@ last of them is removed. Everything is cleaned up on exit, and the next run remo
 behind.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re

@@ -3,8 +3,6 @@
 Run `python -m tests.system.ui.programs.measure_layout FILE SIZE...`.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hosts, joins and plays games in real windows."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from itertools import dropwhile

@@ -1,7 +1,5 @@
 """Opens the party game's shared screen on a virtual X display."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Captures an X window's pixels with `xwd` and saves them as PNG."""
 
-from __future__ import annotations
-
 import struct
 import subprocess
 import zlib

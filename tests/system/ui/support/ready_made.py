@@ -1,7 +1,5 @@
 """Runs a program that uses `failover.ui` in a window, reads its screens, and clicks and types in them."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Runs Hexhold windows on a virtual X display, sends them mouse and keyboard input, and inspects them."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -4,8 +4,6 @@ Run `python -m tests.unit.api.programs.make_rooms FOLDER` at the commit of each 
 change, because rooms that b3402e4a saved replay their moves.
 """
 
-from __future__ import annotations
-
 import enum
 import os
 import shutil

@@ -3,8 +3,6 @@
 Run `python -m tests.unit.api.programs.make_storage FILE` at the commit of each release.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 

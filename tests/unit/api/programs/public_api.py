@@ -3,8 +3,6 @@
 `python -m tests.unit.api.programs.public_api` prints the description as JSON. `data/` has one per release.
 """
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import json

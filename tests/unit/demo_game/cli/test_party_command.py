@@ -1,7 +1,5 @@
 """The errors of `demo-game party`. `tests/system/ui/test_party.py` plays the game."""
 
-from __future__ import annotations
-
 import sys
 from types import SimpleNamespace
 

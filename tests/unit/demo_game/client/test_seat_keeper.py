@@ -3,8 +3,6 @@
 The fake cluster holds one table, assigns each entry an index and a time, and can replace the host at any moment.
 """
 
-from __future__ import annotations
-
 import io
 import math
 from collections.abc import AsyncIterator, Callable

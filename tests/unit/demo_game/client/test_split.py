@@ -1,7 +1,5 @@
 """What counts as a move, and what the front ends do when the game splits."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The rules of the party game."""
 
-from __future__ import annotations
-
 import pytest
 
 from demo_game.party.answers import normalized

@@ -1,7 +1,5 @@
 """A group's own prompts, in the forms in which editors save them."""
 
-from __future__ import annotations
-
 import csv
 import io
 

@@ -4,8 +4,6 @@ Run `python -m tests.unit.demo_game.programs.make_game FOLDER` at the release co
 `test_released.py` needs Ada to survive one more round, so run it again if she does not.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

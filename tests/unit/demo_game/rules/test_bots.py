@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 import ast
 import itertools
 from pathlib import Path
@@ -60,7 +58,6 @@ def test_without_compensation_the_first_seat_wins_most_games() -> None:
 @pytest.mark.parametrize("module", [rules, bots, luck, land, balance])
 def test_rules_modules_import_only_pure_modules(module: object) -> None:
     allowed = {
-        "__future__",
         "collections",
         "dataclasses",
         "enum",

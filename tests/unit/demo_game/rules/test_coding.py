@@ -1,5 +1,4 @@
-from __future__ import annotations
-
+import annotationlib
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import ClassVar
@@ -148,8 +147,8 @@ def test_every_command_round_trips(kind: type[Command]) -> None:
 def example(kind: type[Command]) -> Command:
     """Return a command of the given type with a sample value in every field."""
     filled = {"str": "Zoë", "bytes": b"\1\2", "Option": Option.TURN, "Skill": 2}
-    hints = kind.__annotations__
-    return kind(**{name: filled.get(str(hint), 7) for name, hint in hints.items()})  # type: ignore[arg-type]
+    hints = annotationlib.get_annotations(kind, format=annotationlib.Format.STRING)
+    return kind(**{name: filled.get(hint, 7) for name, hint in hints.items()})  # type: ignore[arg-type]
 
 
 def test_attack_has_a_fixed_encoding() -> None:

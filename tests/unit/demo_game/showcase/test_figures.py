@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from typing import Any
 
 from demo_game.showcase.figures import Departure, Failover, RunningFigures, gap_at, settled

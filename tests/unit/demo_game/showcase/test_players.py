@@ -1,7 +1,5 @@
 """The showcase's player processes: shutdown on each platform, journal checks and timeouts."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

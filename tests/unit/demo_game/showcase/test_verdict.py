@@ -1,5 +1,3 @@
-from __future__ import annotations
-
 from typing import Any
 
 from demo_game.showcase.verdict import gap_ms, judge

@@ -1,7 +1,5 @@
 """Computes the contrast between a page's text and its background, as defined in WCAG 2.1, section 1.4.3."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from demo_game.rules.palette import BACKGROUND, Colour

@@ -1,7 +1,5 @@
 """Drives the window's `Game` without a display."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Builds the replay of a short game by applying commands directly to the state machine."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 import failover

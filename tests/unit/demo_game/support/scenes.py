@@ -3,8 +3,6 @@
 The positions come from the real game rules. Only the connection to the cluster is faked, by `Played`.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import time

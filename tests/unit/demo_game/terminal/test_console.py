@@ -1,7 +1,5 @@
 """The terminal front end: parsing typed commands, when it handles them, and what it prints."""
 
-from __future__ import annotations
-
 import io
 import re
 from concurrent.futures import Future

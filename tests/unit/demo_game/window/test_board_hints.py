@@ -1,7 +1,5 @@
 """The board's hints, its markers for lost territories and new dice, and its offer to give up."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Window components that need no display: fields, layout, aiming, animation, banners and saved files."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

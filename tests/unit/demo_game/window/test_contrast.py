@@ -1,7 +1,5 @@
 """All text on every screen has the contrast ratio of at least 4.5:1 that WCAG requires."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Keyboard and mouse handling in the window's `Game` object, with a fake table and no display."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The records of finished games: results, statistics and a limited number of replays."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The results dialog's contents: rankings, reasons for the outcome and luck ratings."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

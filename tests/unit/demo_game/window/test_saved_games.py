@@ -1,7 +1,5 @@
 """Rejoining from the menu: which saved games are offered, and what a failed join leaves behind."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The parts of the windowed showcase that need no display: tiling, the overview page and PNG encoding."""
 
-from __future__ import annotations
-
 import zlib
 from dataclasses import replace
 from itertools import combinations

@@ -1,7 +1,5 @@
 """LAN announcements identify a member only to holders of the entry key, and are of no use to attackers."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -2,8 +2,6 @@
 clients.
 """
 
-from __future__ import annotations
-
 import hmac
 import random
 from collections import Counter

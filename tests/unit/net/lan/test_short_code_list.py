@@ -1,7 +1,5 @@
 """Listing the games on a LAN: only listed games reply, and their replies are treated as untrusted input."""
 
-from __future__ import annotations
-
 import random
 import unicodedata
 

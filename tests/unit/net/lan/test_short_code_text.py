@@ -1,7 +1,5 @@
 """Formatting and parsing short codes, which users read aloud and type."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -3,8 +3,6 @@
 tests/system/processes/test_floods.py floods real processes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -3,8 +3,6 @@
 These cases were found by fuzzing or while writing the fuzzer. The inputs are in `tests/simulation/fuzz/data`.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from failover.net import frames

@@ -1,7 +1,5 @@
 """The unreliable channel at the network layer: delivery, rate limits, and isolation from other traffic."""
 
-from __future__ import annotations
-
 import struct
 
 import pytest

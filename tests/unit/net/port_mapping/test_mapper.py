@@ -1,7 +1,5 @@
 """The port mapper creates, renews and removes a mapping on a simulated router, in virtual time."""
 
-from __future__ import annotations
-
 import logging
 import math
 import random

@@ -1,7 +1,5 @@
 """The parsers of router replies and of routing tables."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
 

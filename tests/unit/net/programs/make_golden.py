@@ -7,8 +7,6 @@ older members cannot read it.
 A new message kind gets a sample automatically. A new frame type needs a line in `frame_samples`.
 """
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The relay server and its client: registration, forwarding, slots, quotas and resistance to abuse."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

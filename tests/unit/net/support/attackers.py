@@ -2,8 +2,6 @@
 code.
 """
 
-from __future__ import annotations
-
 import hmac
 from collections.abc import Iterator
 from hashlib import blake2s

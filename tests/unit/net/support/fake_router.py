@@ -1,7 +1,5 @@
 """An in-memory router that speaks PCP, NAT-PMP and UPnP IGD, for tests in virtual time."""
 
-from __future__ import annotations
-
 import math
 import re
 import socket

@@ -1,7 +1,5 @@
 """An in-memory network with virtual time. Loss, duplication and reordering are determined by a seed."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Callable

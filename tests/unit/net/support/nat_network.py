@@ -1,7 +1,5 @@
 """The in-memory network, extended with NATs."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any
 

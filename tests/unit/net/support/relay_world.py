@@ -1,7 +1,5 @@
 """A relay server and its clients on a lossless in-memory network, with a clock that the test advances."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter, deque
 

@@ -1,7 +1,5 @@
 """An in-memory LAN with virtual time for testing short codes. Tests can observe and tamper with every datagram."""
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections.abc import Callable

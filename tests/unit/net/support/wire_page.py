@@ -4,8 +4,6 @@ This module imports nothing from the library (a test checks that), which shows t
 specification.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import dataclass, field

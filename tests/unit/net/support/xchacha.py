@@ -1,7 +1,5 @@
 """Reference implementations of HChaCha20 and XChaCha20-Poly1305 that share no code with the library."""
 
-from __future__ import annotations
-
 import struct
 
 from cryptography.hazmat.primitives.ciphers.aead import ChaCha20Poly1305

@@ -3,8 +3,6 @@
 The tests cover utilization, queueing delay, fairness, and the response to loss, jitter and bandwidth changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 

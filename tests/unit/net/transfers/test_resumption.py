@@ -1,7 +1,5 @@
 """An interrupted snapshot transfer resumes from the chunks already received, matched by the content's digest."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.net import frames

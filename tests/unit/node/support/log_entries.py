@@ -1,7 +1,5 @@
 """Applies log entries directly to a replica, without a cluster."""
 
-from __future__ import annotations
-
 from failover.ids import LogIndex, MemberId, Term
 from failover.net.secrets import Secrets
 from failover.raft.membership import Membership

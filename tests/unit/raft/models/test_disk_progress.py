@@ -4,8 +4,6 @@ The risk is an ABA problem: an index is written, truncated and written again whi
 flight. The late completion of the first write must not make the second one appear durable.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

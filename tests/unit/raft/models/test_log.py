@@ -1,7 +1,5 @@
 """Model-based test of `Log` against a plain list of all entries that is never compacted."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import settings
 from hypothesis import strategies as st

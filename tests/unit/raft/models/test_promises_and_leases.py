@@ -5,8 +5,6 @@ still active. A `Lease` keeps one time per member, while its model keeps every r
 moment.
 """
 
-from __future__ import annotations
-
 import math
 
 import pytest

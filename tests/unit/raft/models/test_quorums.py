@@ -4,8 +4,6 @@ They cover every size of the old and new voter sets up to five, and every overla
 identities do not matter, so one example of each shape is enough.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import combinations
 

@@ -1,7 +1,5 @@
 """Model-based test of `Progress`: when the leader may send, from which index, and when it retransmits."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

@@ -2,8 +2,6 @@
 (10.2).
 """
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, Term

@@ -1,7 +1,5 @@
 """The rules in figure 2 of the Raft paper that no other test covers."""
 
-from __future__ import annotations
-
 from hypothesis import given, settings
 from hypothesis import strategies as st
 

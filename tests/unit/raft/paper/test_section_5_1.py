@@ -1,7 +1,5 @@
 """Section 5.1 of the Raft paper: roles and terms."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, Term

@@ -1,7 +1,5 @@
 """The election rules in section 5.2 of the Raft paper that tests/unit/raft/test_elections.py does not cover."""
 
-from __future__ import annotations
-
 import random
 from itertools import pairwise
 

@@ -1,7 +1,5 @@
 """The replication and log matching rules in section 5.3 of the Raft paper that test_follower.py does not cover."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

@@ -1,7 +1,5 @@
 """Sections 5.4 to 5.6 of the Raft paper: safety, crashes and timing."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Membership changes by joint consensus (Raft, 6; dissertation, 4)."""
 
-from __future__ import annotations
-
 import pytest
 
 from failover.ids import LogIndex, MemberId, Term

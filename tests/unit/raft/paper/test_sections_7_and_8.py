@@ -1,7 +1,5 @@
 """The rules on snapshots and clients in sections 7 and 8 of the Raft paper that no other test covers."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ Use it for scenarios that need several real cores and must behave the same way e
 packet loss or clock drift. Randomized fault injection is in `failover.testing`.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections.abc import Callable, Iterable

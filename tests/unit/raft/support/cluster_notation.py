@@ -5,8 +5,6 @@ The suffix `*` marks the leader, `~` a failed member, `-` a closing member, `?` 
 that failed as the host, and `+` a witness. A number is the member's fitness score.
 """
 
-from __future__ import annotations
-
 import re
 
 from failover.ids import MemberId

@@ -5,8 +5,6 @@ only when the test asks for it, usually with `at`. The core's effects are record
 similar attributes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from failover.ids import LogIndex, MemberId, Term

@@ -2,8 +2,6 @@
 state.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

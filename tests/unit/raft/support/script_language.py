@@ -11,8 +11,6 @@ Lines that start with `#` are comments. Time advances only during `settle`, `wai
 The commands are the methods of `Story`, and the conditions are in `script_conditions`.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import math
 import re
@@ -151,7 +149,7 @@ class Story:
             raise ScriptError(
                 f"no such setting: {strange}" if strange else "`settings` must come before `cluster`"
             )
-        numbers = {key: int(value) if known[key] == "int" else float(value) for key, value in given.items()}
+        numbers = {key: int(value) if known[key] is int else float(value) for key, value in given.items()}
         self.world = World(dataclasses.replace(self.world.timing, **numbers))  # type: ignore[arg-type]
 
     @command(

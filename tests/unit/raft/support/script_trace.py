@@ -4,8 +4,6 @@ A trace omits durations and round numbers, so that it does not change when a tim
 index/term, identical messages to several members share a line, and a repeated message is shown only once.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Iterable, Sequence
 

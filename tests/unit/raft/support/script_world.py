@@ -6,8 +6,6 @@ slow, full or controlled manually. Safety checkers run after every step and veri
 one leader per term, one vote per member and term, and a single committed history.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

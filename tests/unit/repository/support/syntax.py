@@ -1,7 +1,5 @@
 """Parses each source file once, however many rules inspect it."""
 
-from __future__ import annotations
-
 import ast
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Every value that a room can store has one JSON form, which a guest can send back."""
 
-from __future__ import annotations
-
 import enum
 import json
 import math

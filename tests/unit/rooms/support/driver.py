@@ -1,7 +1,5 @@
 """Runs commands against a room's state machine without a cluster."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from failover import Context, Epoch

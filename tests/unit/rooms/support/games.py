@@ -1,7 +1,5 @@
 """Small games for the tests of `failover.rooms`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from failover.rooms import Game, GameContext, InvalidMove, lobby_move, move, timer

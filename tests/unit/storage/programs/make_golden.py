@@ -9,8 +9,6 @@ Every later version must read the same values from the same file. Regenerate the
 before the first release. After that release, add a new file for each new format and keep the old ones.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A scripted sequence of storage operations, which the crash tests interrupt at every step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """State machines for testing `check_deterministic`, most with one injected bug. Worker processes import them."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import time

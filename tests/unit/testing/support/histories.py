@@ -1,7 +1,5 @@
 """Builds operation histories from intervals or at random, and checks their linearizability by brute force."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import dataclass
 from itertools import permutations

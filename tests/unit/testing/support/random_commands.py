@@ -1,7 +1,5 @@
 """Random command generators for `check_deterministic`, for the built-in state machines and for Hexhold."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """How other players find a Hexhold table, and for how long its invitation lasts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What a Hexhold table does with members that are not Hexhold players: other games and witnesses."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

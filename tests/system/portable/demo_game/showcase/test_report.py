@@ -1,7 +1,5 @@
 """The system report that `showcase --report` writes for users to send to the developers."""
 
-from __future__ import annotations
-
 import getpass
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The terminal front end with a real member."""
 
-from __future__ import annotations
-
 import re
 
 from click.testing import CliRunner

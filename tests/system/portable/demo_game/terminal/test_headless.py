@@ -1,7 +1,5 @@
 """What the automatic player without an interface prints, and how its session ends."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """What one frame of the board shows, whatever happens while it is being built."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace

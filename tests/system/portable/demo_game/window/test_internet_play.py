@@ -1,7 +1,5 @@
 """Hexhold's relay and port mapping settings, its wording for failed joins, and its crash warning."""
 
-from __future__ import annotations
-
 import json
 import socket
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """What a real attempt to join leaves in the folder of saved games."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from demo_game.client.client import Client

@@ -1,7 +1,5 @@
 """Real mDNS with zeroconf on the loopback interface, including members that find each other through it."""
 
-from __future__ import annotations
-
 import os
 import random
 import threading
