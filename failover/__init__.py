@@ -117,7 +117,7 @@ from failover.node.requests.unreliable import Unreliable
 from failover.node.runtime.surroundings import Surroundings
 from failover.raft.timing import Timing
 from failover.settings import Settings
-from failover.state.chance import Chance, DeterministicRandom
+from failover.state.chance import DeterministicRandom
 from failover.state.cluster_info import Invite
 from failover.state.state_machine import Context, StateMachine
 from failover.storage.contract import Storage
@@ -183,7 +183,6 @@ __all__ = [
     "BadSettings",
     "BadTicket",
     "BecomeHost",
-    "Chance",
     "Choice",
     "Closed",
     "ClusterId",

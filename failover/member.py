@@ -597,7 +597,6 @@ async def open_member[View = object](
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
-    found: bool = False,  # the old name of `create`, kept for compatibility
 ) -> AsyncIterator[Member[View]]:
     """Open a member, as an async context manager.
 
@@ -697,7 +696,7 @@ async def open_member[View = object](
         with wrap_transport(socket, settings.net, surroundings) as opened_transport:
             start = StartOptions(
                 ticket=await read_ticket(ticket, store, bind, relays, opened_transport.transport, surroundings),
-                create=create or found,
+                create=create,
                 name=name,
                 addresses=own_addresses,
                 versions=versions,

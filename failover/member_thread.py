@@ -196,7 +196,7 @@ class MemberThread[View = object]:
             machine = cast(Callable[[], StateMachine[View]], self._machine)()
             options: dict[str, Any] = self._options | {"storage": storage}
             if self._latest is not None:
-                options |= {"ticket": None, "create": False, "found": False}
+                options |= {"ticket": None, "create": False}
             return open_member(machine, **options)
 
         try:
@@ -470,7 +470,6 @@ def start_member[View = object](
     wake: Callable[[], None] | None = None,
     fitness: Fitness | None = None,
     surroundings: Surroundings | None = None,
-    found: bool = False,  # the old name of `create`, kept for compatibility
 ) -> MemberThread[View]:
     """Open a member in a background thread, and block until it is open.
 

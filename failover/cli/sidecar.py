@@ -33,7 +33,6 @@ CLIENTS = {
 """The client library file for each language. Developers copy these files into their games."""
 PRESETS: dict[str, Callable[[], failover.Settings]] = {
     "default": failover.Settings,
-    "lan": failover.Settings,  # another name for "default", kept for backward compatibility
     "wired": failover.Settings.wired,
     "internet": failover.Settings.internet,
     "steady": failover.Settings.steady,
@@ -85,7 +84,6 @@ def _write_client(language: str, output: Path | None) -> None:
     is_flag=True,
     help="Create a new game. If the storage file already contains a game, resume that game instead.",
 )
-@click.option("--found", is_flag=True, hidden=True)  # the name of --create in earlier releases
 @click.option(
     "--ticket",
     envvar="FAILOVER_TICKET",
@@ -196,8 +194,6 @@ def sidecar(
     log_level: str,
     log_file: Path | None,
     log_json: bool,
-    create: bool,
-    found: bool,
     survivor_continues: bool,
     **options: Any,
 ) -> None:
@@ -226,7 +222,7 @@ def sidecar(
     token = secrets.token_hex(16)
     if parent_pid is not None:
         options["is_parent_running"] = partial(psutil.pid_exists, parent_pid)
-    process = Sidecar(SidecarOptions(token=token, create=create or found, **options))
+    process = Sidecar(SidecarOptions(token=token, **options))
     try:
         trio.run(process.run, partial(_announce_ready, token, ready_file))
     except failover.FailoverError as error:

@@ -31,10 +31,6 @@ from failover.machines.queue_state import QueueView
 from failover.machines.queue_thread import QueueThread, start_queue
 from failover.machines.rules import Rules
 
-# The old names of these classes, kept for compatibility.
-Picture = DictionaryView
-QueuePicture = QueueView
-
 __all__ = [
     "ABSENT",
     "PLAIN",
@@ -51,10 +47,8 @@ __all__ = [
     "Full",
     "Item",
     "NotHeld",
-    "Picture",
     "Queue",
     "QueueMachine",
-    "QueuePicture",
     "QueueThread",
     "QueueView",
     "Rules",

@@ -54,8 +54,6 @@ class Reads[K, V]:
         """An immutable view of this member's copy of the whole dictionary."""
         return cast("DictionaryView[K, V]", self._source.state)
 
-    picture = view  # the old name of `view`, kept for compatibility
-
     def get(self, key: K, default: V | None = None) -> V | None:
         """Return the value for `key`, or `default` if the key is absent."""
         return self.view.get(key, default)

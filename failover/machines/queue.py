@@ -117,8 +117,6 @@ class Item:
         self._is_settled = True
         await self._queue.give_back(self._consumer, self.number)
 
-    give_back = nack  # the old name of `nack`, kept for compatibility
-
     def _check(self) -> None:
         if self._is_settled:
             raise NotHeld(f"item {self.number} was already acknowledged or returned to the queue")
@@ -196,8 +194,6 @@ class Queue:
     def view(self) -> QueueView:
         """An immutable view of this member's copy of the queue, with item counts per topic."""
         return cast(QueueView, self.member.state)
-
-    picture = view  # the old name of `view`, kept for compatibility
 
     # --- producing and consuming ---
 

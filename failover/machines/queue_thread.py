@@ -33,8 +33,6 @@ class QueueThread:
         """An immutable view of the queue, as currently applied on this member. Safe to read from any thread."""
         return cast(QueueView, self.member.state)
 
-    picture = view  # the old name of `view`, kept for compatibility
-
     def put(self, topic: str, value: Any, *, timeout: float | None = None) -> Future[int]:
         """Append an item to a topic, and return a future for its number. See `Queue.put`.
 
@@ -67,8 +65,6 @@ class QueueThread:
     def nack(self, item: Item) -> Future[None]:
         """Return an item to the queue for redelivery. See `Item.nack`."""
         return self.member.run(lambda _: item.nack())
-
-    give_back = nack  # the old name of `nack`, kept for compatibility
 
 
 @contextmanager

@@ -25,11 +25,8 @@ from failover.machines.service.state import ServiceMachine, ServiceView, diction
 from failover.service.monitor import serve_monitor
 from failover.service.server import serve_http
 
-ServicePicture = ServiceView  # the name in earlier releases
-
 __all__ = [
     "ServiceMachine",
-    "ServicePicture",
     "ServiceView",
     "dictionary_of",
     "queue_of",

@@ -276,16 +276,15 @@ class Lobby:
         ticket: str | None = None,
         create: bool = False,
         name: str = "player",
-        found: bool = False,
         relay: str | None = None,
         map_port: bool | None = None,
     ) -> None:
         """Join a cluster with a ticket or a short code, or create a new cluster if `create` is true.
 
         `relay` and `map_port` override the command-line options, so that a game can take them from its own
-        settings screen. The `found` parameter is an old alias for `create`.
+        settings screen.
         """
-        await self._sidecar.open(ticket, name, create=create or found, relay=relay, map_port=map_port)
+        await self._sidecar.open(ticket, name, create=create, relay=relay, map_port=map_port)
 
     async def games(self, within_s: float = 1.0, include_legacy: bool = False) -> Any:
         """Search the LAN for `within_s` seconds, and return the games that are listed with this application id."""

@@ -71,6 +71,3 @@ class DeterministicRandom:
         left = list(items)
         self.shuffle(left)
         return left[:count]
-
-
-Chance = DeterministicRandom  # the name in earlier releases

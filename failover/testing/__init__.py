@@ -50,10 +50,6 @@ from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.simulate import Report, simulate
 from failover.testing.simulation.simulated_network import Link
 
-# Aliases that keep the names from earlier releases working.
-Stroke = FaultKind
-made_up_member = fake_member_id
-
 __all__ = [
     "ANY_REPLY",
     "Add",
@@ -80,7 +76,6 @@ __all__ = [
     "Register",
     "Report",
     "Result",
-    "Stroke",
     "Undecided",
     "Verdict",
     "Violation",
@@ -90,6 +85,5 @@ __all__ = [
     "check_linearizable",
     "check_order",
     "fake_member_id",
-    "made_up_member",
     "simulate",
 ]

@@ -119,7 +119,7 @@ async def opened(player: Any, *, bind: str = "127.0.0.1", token: str | None = TO
 
 async def services(world: Any, size: int = 1, **options: Any) -> list[Any]:
     """Start a cluster of `size` members that run `ServiceMachine`. The first member is the host."""
-    players = [await world.open(found=True, machine=ServiceMachine(), name="ann", **options)]
+    players = [await world.open(create=True, machine=ServiceMachine(), name="ann", **options)]
     await until(lambda: players[0].member.is_host)
     for name in ("ben", "cleo")[: size - 1]:
         ticket = await players[0].member.invite()

@@ -252,7 +252,7 @@ class World:
         """Open a cluster and wait until it has its full number of voters. The first player created it and is the
         host.
         """
-        founder = await self.open(found=True, name="member 1", **options)
+        founder = await self.open(create=True, name="member 1", **options)
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite(uses=size) if size > 1 else None
         players = [founder]

@@ -20,7 +20,6 @@ from failover.net.lan.mdns import Mdns
 from failover.node.runtime.disk_writer import OpenWriter, writer_for
 from failover.node.runtime.fitness import SampleSystem, sample_in_thread
 from failover.state.log_records import FEATURE_LEVEL
-from failover.util.aliases import renamed_fields
 
 Entropy = Callable[[int], bytes]
 """A function that returns the requested number of cryptographically secure random bytes."""
@@ -85,14 +84,6 @@ else:
         return time.monotonic()
 
 
-@renamed_fields(
-    dice="rng",
-    look_at_computer="sample_system",
-    open_board="open_mdns",
-    open_rendezvous="open_lan_sockets",
-    look_on="on_start",
-    tends_garbage="freeze_gc",
-)
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Surroundings:
     """The environment that a member runs in: its clocks, random numbers, disk writer and discovery services.

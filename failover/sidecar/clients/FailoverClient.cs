@@ -49,10 +49,7 @@ public abstract class SidecarGame
     public virtual void Decide(Map request) { }
 
     /// Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
-    public virtual void OnMessage(Map message) { Hear(message); }
-
-    /// Former name of OnMessage, kept for existing games.
-    public virtual void Hear(Map message) { }
+    public virtual void OnMessage(Map message) { }
 
     // --- Methods and fields for your game to use ---
 
@@ -121,9 +118,6 @@ public abstract class SidecarGame
         try { stream.Write(line, 0, line.Length); }
         catch (IOException) { } // the sidecar disconnected, which Update will report
     }
-
-    /// Former name of Notify, kept for existing games.
-    public void Say(string type, params Map[] fields) { Notify(type, fields); }
 
     /// Shut down the sidecar, which hands over first if this player is the host. A pending Start fails with "Closed".
     public void Close()

@@ -32,12 +32,7 @@ class SidecarGame {
   decide(request) {}
 
   // Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
-  onMessage(message) {
-    this.hear(message);
-  }
-
-  // Former name of `onMessage`, kept for existing games.
-  hear(message) {}
+  onMessage(message) {}
 
   // --- Methods and fields for your game to use ---
 
@@ -119,11 +114,6 @@ class SidecarGame {
   notify(type, fields = {}) {
     if (!this.isConnected) throw new SidecarError("Closed", "not connected to a sidecar; nothing was sent");
     this._send(JSON.stringify({ type, ...fields }));
-  }
-
-  // Former name of `notify`, kept for existing games.
-  say(type, fields = {}) {
-    this.notify(type, fields);
   }
 
   // Shut down the sidecar, which hands over first if this player is the host. A pending `start` fails with "Closed".

@@ -79,10 +79,6 @@ class SidecarGame:
 
         Messages that are passed to a dedicated method, such as `apply`, do not arrive here.
         """
-        self.hear(message)
-
-    def hear(self, message: Message) -> None:
-        """The old name of `on_message`. Games that override this method still work."""
 
     # --- Methods and fields for your game to use ---
 
@@ -172,10 +168,6 @@ class SidecarGame:
         if self._writer is None or self._writer.is_closing():
             raise SidecarError("Closed", "not connected to a sidecar; nothing was sent")
         self._writer.write(json.dumps({"type": kind, **fields}).encode() + b"\n")
-
-    def say(self, kind: str, **fields: Any) -> None:
-        """Former name of `notify`, kept for existing games."""
-        self.notify(kind, **fields)
 
     async def close(self) -> None:
         """Shut down the sidecar, which hands over first if this player is the host. A pending `start` fails."""

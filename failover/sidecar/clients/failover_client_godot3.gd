@@ -61,12 +61,7 @@ func decide(_request):
 
 
 # Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
-func on_message(message):
-	hear(message)
-
-
-# Former name of `on_message`, kept for existing games.
-func hear(_message):
+func on_message(_message):
 	pass
 
 
@@ -135,11 +130,6 @@ func notify(type, fields = {}, id = null):
 	if id != null:
 		message["id"] = id
 	return _peer.put_data((to_json(message) + "\n").to_utf8()) == OK
-
-
-# Former name of `notify`, kept for existing games.
-func say(type, fields = {}, id = null):
-	return notify(type, fields, id)
 
 
 func is_connected_to_sidecar():

@@ -61,12 +61,7 @@ func decide(_request):
 
 
 # Handle any other message: `ready`, `host_changed`, `members`, `quorum_lost`, `closed`, ...
-func on_message(message):
-	hear(message)
-
-
-# Former name of `on_message`, kept for existing games.
-func hear(_message):
+func on_message(_message):
 	pass
 
 
@@ -143,11 +138,6 @@ func notify(type: String, fields := {}) -> bool:
 	return true
 
 
-# Former name of `notify`, kept for existing games.
-func say(type: String, fields := {}) -> bool:
-	return notify(type, fields)
-
-
 func is_connected_to_sidecar() -> bool:
 	return _socket != null and _socket.get_ready_state() == WebSocketPeer.STATE_OPEN
 
@@ -175,11 +165,6 @@ func _kill_launching_sidecar() -> void:
 
 func _closed_during_startup() -> Dictionary:
 	return {"error": "Closed", "words": "the game was closed during startup"}
-
-
-# Kept for existing games that call `super` from their own `_process`.
-func _process(_delta: float) -> void:
-	pass
 
 
 func _poll() -> void:

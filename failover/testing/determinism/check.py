@@ -22,7 +22,6 @@ from failover.ids import Epoch, Generation, LogIndex, MemberId, Term
 from failover.state.state_machine import Context, StateMachine
 from failover.testing.checkers import Violation
 from failover.testing.determinism.worker import CHUNK_MAX_MS, SnapshotResult, WorkerProcess
-from failover.util.aliases import renamed_fields
 
 SEED_MAX = 1_000_000_000
 SHOWN_MAX = 200
@@ -56,7 +55,6 @@ A generator function can receive the state machine's reply to each command: `rep
 """
 
 
-@renamed_fields(pieces="chunks", slowest_piece_ms="slowest_chunk_ms")
 @dataclass(slots=True)
 class DeterminismReport:
     """Statistics from a successful `check_deterministic` run."""

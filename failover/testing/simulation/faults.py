@@ -5,7 +5,6 @@ from dataclasses import dataclass, replace
 from enum import Enum
 
 from failover.testing.simulation.simulated_network import Link
-from failover.util.aliases import renamed_fields
 
 CLOCK_RATES = (0.905, 0.905, 1.0, 1.095, 1.095, 0.97, 1.04)
 """The possible speeds of a simulated clock, where 1.0 is an accurate clock.
@@ -88,11 +87,6 @@ class FaultKind(Enum):
     REMOVE = "remove"
     """Remove a random member from the cluster."""
 
-    # Names from earlier releases.
-    CRASH_SOON = CRASH_IN_STEP
-    MOVE = CHANGE_ADDRESS
-    RETURN_ELSEWHERE = RESTART_AT_NEW_ADDRESS
-
 
 FAULT_WEIGHTS = {
     FaultKind.CRASH: 3.0,
@@ -132,7 +126,6 @@ FAULT_WEIGHTS = {
 """The relative frequency of each fault kind."""
 
 
-@renamed_fields(strokes="kinds", files="sqlite_fraction")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Faults:
     """Configures the faults that `simulate` injects.

@@ -24,13 +24,11 @@ from failover.testing.simulation.rooms.party import Scenario
 from failover.testing.simulation.rooms.trial import RoomTrial, SplitTrial
 from failover.testing.simulation.trial import FAULT_PHASE_S, ClusterTrial, TrialResult
 from failover.testing.simulation.world import Play, Program
-from failover.util.aliases import renamed_fields
 
 LINES_SHOWN = 25
 """Number of trace lines to include in a violation's message."""
 
 
-@renamed_fields(tenures="host_sessions", happened="counts")
 @dataclass(slots=True)
 class Report:
     """Statistics from a successful `simulate` call, summed over all runs."""

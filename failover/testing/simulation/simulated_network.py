@@ -17,14 +17,12 @@ from failover.net.diagnostics.faulty_link import AccessLink, Direction
 from failover.net.link_profiles import find_profile
 from failover.testing.checkers import Violation
 from failover.testing.simulation.virtual_time import Action, VirtualTime
-from failover.util.aliases import renamed_fields
 
 RECEIVE_BUFFER = 2_000
 """Maximum number of unread datagrams per socket. Further datagrams are dropped, as on a real socket."""
 PORT = 50_000
 
 
-@renamed_fields(late="reordering", late_s="reordering_s", double="duplication")
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
     """The latency, packet loss, duplication and reordering of a simulated network link."""

@@ -59,24 +59,24 @@ async def yields(host):
 )
 async def test_invalid_arguments_to_open_member_raise_with_an_explanation(machine, options, says):
     with pytest.raises(failover.UsageError, match=says):
-        async with failover.open_member(machine, found=True, **options):
+        async with failover.open_member(machine, create=True, **options):
             raise AssertionError("it opened")
 
 
 async def test_passing_the_result_of_calling_the_server_function_raises():
     with pytest.raises(failover.UsageError, match="without parentheses"):
-        async with failover.open_member(Ledger(), found=True, serve=serves(None)):
+        async with failover.open_member(Ledger(), create=True, serve=serves(None)):
             raise AssertionError("it opened")
 
 
 async def test_addresses_accepts_a_single_string(world):
-    player = await world.open(found=True, addresses="203.0.113.5:7777")
+    player = await world.open(create=True, addresses="203.0.113.5:7777")
     ticket = Ticket.parse(await player.member.invite())
     assert Address("203.0.113.5", 7777) in ticket.contacts[0].addresses
 
 
 async def test_an_invalid_message_body_raises_with_an_explanation(world):
-    member = (await world.open(found=True)).member
+    member = (await world.open(create=True)).member
     with pytest.raises(failover.UsageError, match=r"a request must be bytes, got str; convert it with \.encode"):
         await member.request("e2e4")
     with pytest.raises(failover.UsageError, match="got 70000 bytes"):
@@ -119,7 +119,7 @@ class NoSnapshot(Ledger):
     ],
 )
 async def test_state_machine_defects_are_logged_when_the_member_opens(world, caplog, machine, says):
-    await world.open(found=True, machine=machine())
+    await world.open(create=True, machine=machine())
     assert [says in record.getMessage() for record in caplog.records if record.levelno >= logging.WARNING] == [
         True
     ]
@@ -130,7 +130,7 @@ async def test_a_server_function_failure_is_logged_with_its_traceback(world, cap
         async for _ in host.requests():
             raise KeyError("no such square")
 
-    player = await world.open(found=True, serve=serve)
+    player = await world.open(create=True, serve=serve)
     with pytest.raises((failover.OutcomeUnknown, failover.NotHost)):
         await player.member.request(b"e2e4", timeout=1)
     assert "the server function failed" in caplog.text
@@ -150,7 +150,7 @@ async def test_a_server_function_that_leaves_requests_unanswered_is_logged(world
         return None
 
     serve = {"forgets to propose": forgets, "takes none": takes_none, "is not async": plain}[mistake]
-    player = await world.open(found=True, serve=serve)
+    player = await world.open(create=True, serve=serve)
     with pytest.raises((failover.OutcomeUnknown, failover.NotHost)):
         await player.member.request(b"e2e4", timeout=12)
     says = {
@@ -179,7 +179,7 @@ async def test_a_blocked_event_loop_is_logged_once_with_the_blocking_line(caplog
 
 
 async def test_event_reprs_are_short(world):
-    player = await world.open(found=True, name="ada")
+    player = await world.open(create=True, name="ada")
     await trio.sleep(1)
     assert all(len(repr(event)) < 160 for event in player.events())
     shown = [repr(event) for event in player.events(failover.BecomeHost)]

@@ -26,7 +26,7 @@ def pairs(text):
 async def open_cluster(world, names, blocked="", **options):
     """Open one member for each letter, a second apart. `blocked` lists the pairs without a direct path."""
     world.air.blocked = pairs(blocked)
-    players = [await world.open(found=True, name=names[0], at=address(names[0]))]
+    players = [await world.open(create=True, name=names[0], at=address(names[0]))]
     await until(lambda: players[0].member.is_host)
     ticket = await players[0].member.invite(uses=len(names))
     for name in names[1:]:

@@ -27,7 +27,7 @@ class Odd(Ledger):
 async def three(world: World, *odd: int, settings: failover.Settings = OFTEN) -> list[Player]:
     """Open three members, of which those numbered in `odd` can diverge. The first is the host."""
     machines: list[Ledger] = [Odd() if number in odd else Ledger() for number in range(3)]
-    first = await world.open(found=True, machine=machines[0], settings=settings)
+    first = await world.open(create=True, machine=machines[0], settings=settings)
     await until(lambda: first.member.is_host)
     ticket = await first.member.invite(uses=2)
     players = [first]
@@ -173,7 +173,7 @@ SMALL = failover.Settings(digest_every=4, timing=failover.Timing(snapshot_entrie
 async def test_a_state_machine_exception_stops_only_its_own_member(world, method, is_host):
     machines: list[Ledger] = [Ledger(), Ledger(), Ledger()]
     bad = machines[0 if is_host else 2] = Raising(method)
-    players = [await world.open(found=True, machine=machines[0], settings=SMALL)]
+    players = [await world.open(create=True, machine=machines[0], settings=SMALL)]
     await until(lambda: players[0].member.is_host)
     ticket = await players[0].member.invite(uses=2)
     players += [await world.open(ticket=ticket, machine=each, settings=SMALL) for each in machines[1:]]
@@ -207,7 +207,7 @@ class Unrestorable(Ledger):
 
 
 async def test_a_failed_restore_from_a_peer_stops_only_the_joiner(world):
-    players = [await world.open(found=True, settings=SMALL)]
+    players = [await world.open(create=True, settings=SMALL)]
     await until(lambda: players[0].member.is_host)
     await ask(players[0], 40)
     ticket = await players[0].member.invite()
@@ -219,7 +219,7 @@ async def test_a_failed_restore_from_a_peer_stops_only_the_joiner(world):
 
 async def test_a_failed_restore_at_startup_raises_machine_failed(world):
     storage = failover.MemoryStorage()
-    founder = await world.open(found=True, settings=SMALL, storage=storage)
+    founder = await world.open(create=True, settings=SMALL, storage=storage)
     await until(lambda: founder.member.is_host)
     await ask(founder, 40)
     await founder.close()
@@ -254,7 +254,7 @@ class Sluggish(Ledger):
 async def test_slow_snapshot_chunks_are_logged_once(world, caplog, pieces_ms, told_ms):
     clock = trio.lowlevel.current_clock()
     machine = Sluggish(clock, [0.0009999 * each for each in pieces_ms])
-    founder = await world.open(found=True, machine=machine, settings=SMALL)
+    founder = await world.open(create=True, machine=machine, settings=SMALL)
     await until(lambda: founder.member.is_host)
     with caplog.at_level(logging.WARNING, logger="failover"):
         for _ in range(3):

@@ -43,7 +43,7 @@ async def test_closed_visitors_are_evicted_for_new_ones_and_the_ticket_stays_val
 
 @pytest.mark.long
 async def test_brief_visitors_are_evicted_promptly_and_never_become_voters(world):
-    host = await world.open(found=True)
+    host = await world.open(create=True)
     ticket = await host.member.invite(uses=64)
     began = trio.current_time()
     for number in range(MEMBERS_MAX + 12):
@@ -58,7 +58,7 @@ async def test_brief_visitors_are_evicted_promptly_and_never_become_voters(world
 async def test_the_longest_absent_member_is_evicted_even_after_a_full_restart(world, monkeypatch):
     monkeypatch.setattr(changes, "MEMBERS_MAX", 5)
     storages = [MemoryStorage() for _ in range(4)]
-    host = await world.open(found=True, storage=storages[0])
+    host = await world.open(create=True, storage=storages[0])
     ticket = await host.member.invite(uses=8)
     friends = [host] + [await world.open(ticket=ticket, storage=storage) for storage in storages[1:]]
     visitor = await world.open(ticket=ticket)
@@ -109,7 +109,7 @@ def info(here, player):
 
 async def test_after_a_full_crash_a_third_member_introduces_two_that_never_met(world):
     storages = [MemoryStorage() for _ in range(5)]
-    players = [await world.open(found=True, storage=storages[0])]
+    players = [await world.open(create=True, storage=storages[0])]
     ticket = await players[0].member.invite(uses=4)
     players += [await world.open(ticket=ticket, storage=storage) for storage in storages[1:4]]
     await settled(players)
@@ -145,7 +145,7 @@ async def one_made_room(world, visitors=4, **options):
     """Admit a visitor that commits `b"pay"`, then `visitors` more. Return the host and the first one's id and
     storage.
     """
-    host, storage = await world.open(found=True, **options), MemoryStorage()
+    host, storage = await world.open(create=True, **options), MemoryStorage()
     first = await world.open(ticket=await host.member.invite(), storage=storage)
     await first.member.request(b"pay", key=b"1")
     await first.close()

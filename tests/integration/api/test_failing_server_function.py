@@ -34,7 +34,7 @@ async def test_an_error_during_cancellation_is_logged_unless_losing_the_role_exp
         finally:
             raise error
 
-    first = await world.open(found=True, serve=serve)
+    first = await world.open(create=True, serve=serve)
     second = await world.open(ticket=await first.member.invite())
     await until(lambda: all(each.votes for each in first.member.status().members))
     await first.member.hand_over()
@@ -51,7 +51,7 @@ async def test_an_error_from_cancelling_a_hung_server_function_is_logged_too(wor
         finally:
             raise RuntimeError("the save failed")
 
-    await world.open(found=True, serve=serve)
+    await world.open(create=True, serve=serve)
     await until(lambda: len(logged_errors(caplog)) == 2)
     assert [type(error) for error in logged_errors(caplog)] == [server_runner.ServeHung, RuntimeError]
 
@@ -70,7 +70,7 @@ async def test_the_backoff_doubles_with_each_consecutive_failure(world, failure)
         finally:
             periods.append((began, trio.current_time()))
 
-    await world.open(found=True, serve=serve, settings=failover.Settings(serve_back_off_s=1.0, alive_s=0.1))
+    await world.open(create=True, serve=serve, settings=failover.Settings(serve_back_off_s=1.0, alive_s=0.1))
     await until(lambda: len(periods) == 4)
     pauses = [began - ended for (_, ended), (began, _) in itertools.pairwise(periods)]
     assert pauses == pytest.approx([1, 2, 4], abs=0.2)
@@ -85,7 +85,7 @@ async def test_the_backoff_starts_over_after_a_period_as_host_without_a_failure(
             raise RuntimeError("broken")
         await trio.sleep_forever()
 
-    alone = await world.open(found=True, serve=serve, settings=failover.Settings(serve_back_off_s=1.0))
+    alone = await world.open(create=True, serve=serve, settings=failover.Settings(serve_back_off_s=1.0))
     await until(lambda: len(starts) == 3)
     alone.member._parts.loop.command(Core.resign)
     await until(lambda: len(starts) == 5)
@@ -104,6 +104,6 @@ async def test_a_member_survives_more_failures_than_a_float_can_be_doubled(world
 
     caplog.set_level(logging.CRITICAL, "failover")
     monkeypatch.setattr(server_runner, "BACKOFF_MAX_S", 0.001)
-    await world.open(found=True, serve=serve)
+    await world.open(create=True, serve=serve)
     with trio.fail_after(600):
         await recovered.wait()

@@ -9,7 +9,7 @@ from tests.support.world import host_of
 
 async def test_every_members_status_shows_the_fitness_scores_and_next_hosts(world):
     said = {0: 100, 1: 60, 2: 220}
-    founder = await world.open(found=True, fitness=lambda: said[0])
+    founder = await world.open(create=True, fitness=lambda: said[0])
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite(uses=2)
     players = [founder, *[await world.open(ticket=ticket, fitness=lambda n=n: said[n]) for n in (1, 2)]]
@@ -30,7 +30,7 @@ async def test_every_members_status_shows_the_fitness_scores_and_next_hosts(worl
 
 
 async def test_fitness_is_measured_when_the_game_provides_none(world):
-    founder = await world.open(found=True)
+    founder = await world.open(create=True)
     await until(lambda: founder.member.is_host)
     await until(lambda: founder.member.status().members[0].hint > 200)
 
@@ -38,7 +38,7 @@ async def test_fitness_is_measured_when_the_game_provides_none(world):
 async def test_the_host_hands_over_to_a_fitter_member_when_configured(world):
     timing = failover.Timing(fitter_margin=50, fitter_dwell_s=5.0, fitter_rest_s=5.0)
     settings = failover.Settings(timing=timing)
-    founder = await world.open(found=True, fitness=lambda: 100, settings=settings)
+    founder = await world.open(create=True, fitness=lambda: 100, settings=settings)
     await until(lambda: founder.member.is_host)
     other = await world.open(ticket=await founder.member.invite(), fitness=lambda: 200, settings=settings)
     await until(lambda: other.member.is_host, 40.0)

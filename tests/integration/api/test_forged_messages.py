@@ -110,7 +110,7 @@ async def test_an_existing_member_with_an_unusable_key_does_no_harm(world):
 
 async def test_a_ticket_holder_cannot_supersede_a_generation(world):
     """The ticket holder claims that a later generation has replaced this member's generation."""
-    first = await world.open(found=True)
+    first = await world.open(create=True)
     await until(lambda: first.member.is_host)
     second = await world.open(ticket=await first.member.invite())
     await until(lambda: voters(first) == 2)
@@ -151,7 +151,7 @@ async def test_a_ticket_holder_cannot_supersede_a_generation(world):
 
 async def test_control_characters_in_a_refusal_reason_are_replaced(world):
     asks = failover.Settings(confirm_identity=True)
-    host = await world.open(found=True, settings=asks)
+    host = await world.open(create=True, settings=asks)
     await until(lambda: host.member.is_host)
     ticket = await host.member.invite()
 
@@ -168,7 +168,7 @@ async def test_control_characters_in_a_refusal_reason_are_replaced(world):
 
 async def test_a_ticket_can_redeem_only_its_own_invite(world, monkeypatch):
     """`Member.invites` exposes every invite id, so an id combined with a used-up ticket must not admit anyone."""
-    host = await world.open(found=True)
+    host = await world.open(create=True)
     await until(lambda: host.member.is_host)
     used_up = await host.member.invite()
     await world.open(ticket=used_up)

@@ -23,7 +23,7 @@ from tests.support.world import Air, Player, World, host_of, settled, voters
 
 async def pair(world: World, first: failover.Storage | str | None, second: failover.Storage | str) -> list[Player]:
     """Open a two-member cluster with these storages. The first member is the host."""
-    founder = await world.open(storage=first, found=True, name="A")
+    founder = await world.open(storage=first, create=True, name="A")
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite()
     other = await world.open(storage=second, ticket=ticket, name="B")
@@ -94,7 +94,7 @@ async def test_a_member_rejoins_through_a_history_that_lists_it_but_not_the_host
     settings = failover.Settings(timing=timing)
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
-        founder = await world.open(storage=storage, found=True, settings=settings)
+        founder = await world.open(storage=storage, create=True, settings=settings)
         for _ in range(40):
             await founder.member.request(bytes(30_000))
         other = await world.open(ticket=await founder.member.invite(), settings=settings)

@@ -164,7 +164,7 @@ async def test_the_event_stream_ends_with_stopped(world):
 
 async def test_wake_is_called_for_every_event(world):
     woken = []
-    founder = await world.open(found=True, wake=lambda: woken.append(True))
+    founder = await world.open(create=True, wake=lambda: woken.append(True))
     await until(lambda: founder.member.is_host)
     await trio.sleep(0.1)
     assert len(woken) >= len(founder.events()) > 0
@@ -259,7 +259,7 @@ async def test_a_lone_host_resumes_immediately_after_system_sleep(world):
         freeze_gc=False,
     )
     alone = failover.open_member(
-        Ledger(), found=True, serve=serve, surroundings=surroundings, transport=world.air.transport()
+        Ledger(), create=True, serve=serve, surroundings=surroundings, transport=world.air.transport()
     )
     async with alone as member:
         await trio.sleep(2.0)

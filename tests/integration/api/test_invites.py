@@ -75,7 +75,7 @@ async def test_a_member_being_removed_never_receives_a_valid_invite_secret(world
 @pytest.mark.parametrize("wrong_by_s", [-5 * HOUR_S, 5 * HOUR_S])
 async def test_invite_expiry_is_unaffected_by_the_inviters_clock_skew(world, wrong_by_s):
     calendar = Calendar()
-    host = await world.open(found=True, unix_time=calendar.clock())
+    host = await world.open(create=True, unix_time=calendar.clock())
     await until(lambda: host.member.is_host)
     wrong = await world.open(ticket=await host.member.invite(), unix_time=calendar.clock(wrong_by_s))
     await until(lambda: voters(host) == 2)
@@ -91,7 +91,7 @@ async def test_invite_expiry_is_unaffected_by_the_inviters_clock_skew(world, wro
 
 async def test_a_host_at_feature_level_zero_uses_the_inviters_clock_for_expiry(world):
     calendar = Calendar()
-    host = await world.open(found=True, level=0, unix_time=calendar.clock())
+    host = await world.open(create=True, level=0, unix_time=calendar.clock())
     await until(lambda: host.member.is_host)
     newer = await world.open(ticket=await host.member.invite(), unix_time=calendar.clock(60.0))
     ticket = await newer.member.invite(expires_s=HOUR_S)
@@ -115,7 +115,7 @@ async def test_a_host_at_feature_level_zero_uses_the_inviters_clock_for_expiry(w
     ],
 )
 async def test_an_invalid_argument_is_a_usage_error(world, call, message):
-    alone = await world.open(found=True)
+    alone = await world.open(create=True)
     with pytest.raises(failover.UsageError, match=message):
         await call(alone.member)
     assert alone.member.invites() == ()

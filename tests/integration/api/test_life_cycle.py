@@ -15,7 +15,7 @@ from tests.support.world import Ledger, host_of, settled, voters
 
 
 async def test_the_creator_of_a_cluster_hosts_and_commits(world):
-    founder = await world.open(found=True, name="Ada")
+    founder = await world.open(create=True, name="Ada")
     await until(lambda: founder.member.is_host)
     assert await founder.member.request(b"first") == b"0"
     assert founder.member.state == (b"first",)
@@ -26,7 +26,7 @@ async def test_the_creator_of_a_cluster_hosts_and_commits(world):
 
 
 async def test_members_that_join_get_the_state_and_vote(world):
-    founder = await world.open(found=True)
+    founder = await world.open(create=True)
     await until(lambda: founder.member.is_host)
     await founder.member.request(b"early")
     guest = await world.open(ticket=await founder.member.invite(), name="Bob")
@@ -153,7 +153,7 @@ async def test_the_unreachable_error_lists_the_addresses_that_were_tried(world):
 
 async def test_control_and_bidi_characters_in_names_are_replaced(world, monkeypatch):
     """Names are shown in terminals and windows. The second member misbehaves and sends its name unsanitized."""
-    founder = await world.open(found=True, name="\x1b[2JAda\u202e")
+    founder = await world.open(create=True, name="\x1b[2JAda\u202e")
     await until(lambda: founder.member.is_host)
     monkeypatch.setattr(
         "failover.node.bootstrap.startup.MemberInfo",
@@ -203,7 +203,7 @@ async def test_the_only_voter_cannot_leave(world):
 async def test_a_removed_member_is_notified_and_cannot_return(world, victim):
     """Related bug: ClickHouse/ClickHouse#118740."""
     storages = [failover.MemoryStorage() for _ in range(3)]
-    founder = await world.open(found=True, storage=storages[0])
+    founder = await world.open(create=True, storage=storages[0])
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite(uses=2)
     players = [founder, *[await world.open(ticket=ticket, storage=storage) for storage in storages[1:]]]
@@ -246,7 +246,7 @@ async def test_a_late_joiner_gets_a_snapshot(world):
 
 async def test_a_view_is_unchanged_by_later_commands(world):
     machine = Ledger()
-    founder = await world.open(found=True, machine=machine)
+    founder = await world.open(create=True, machine=machine)
     await until(lambda: founder.member.is_host)
     seen = founder.member.state
     await founder.member.request(b"one")
@@ -289,7 +289,7 @@ async def test_a_returning_member_follows_a_host_that_joined_in_its_absence(worl
 async def test_a_moved_member_finds_its_peers_in_the_log_if_its_metadata_is_stale(world):
     """The cluster metadata is written after entries are applied, so a crash can leave it behind the log."""
     storage = failover.MemoryStorage()
-    founder = await world.open(found=True, storage=storage)
+    founder = await world.open(create=True, storage=storage)
     await until(lambda: founder.member.is_host)
     before = storage.get_note(NOTE_CLUSTER)
     guest = await world.open(ticket=await founder.member.invite())

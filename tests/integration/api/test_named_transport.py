@@ -36,7 +36,7 @@ def options(transport, **others):
 async def test_a_cluster_on_named_transports_survives_the_loss_of_its_host():
     relay = Relay()
     async with (
-        failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one,
+        failover.open_member(Ledger(), create=True, **options(relay.enter(b"anna"))) as one,
         failover.open_member(Ledger(), ticket=await one.invite(), **options(relay.enter(bytes(range(16))))) as two,
         failover.open_member(Ledger(), ticket=await two.invite(), **options(relay.enter(b"c"))) as three,
     ):
@@ -61,7 +61,7 @@ async def test_a_cluster_on_named_transports_survives_the_loss_of_its_host():
 async def test_a_member_that_resumes_under_a_new_transport_name_reconnects():
     """The member announces its new name to the others, as it would a new port."""
     relay, storage = Relay(), failover.MemoryStorage()
-    async with failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one:
+    async with failover.open_member(Ledger(), create=True, **options(relay.enter(b"anna"))) as one:
         ticket = await one.invite()
         async with failover.open_member(Ledger(), ticket=ticket, **options(relay.enter(b"ben"), storage=storage)):
             await until(lambda: len(one.status().members) == 2)
@@ -71,7 +71,7 @@ async def test_a_member_that_resumes_under_a_new_transport_name_reconnects():
 
 async def test_the_unreachable_error_includes_the_transport_name():
     relay = Relay()
-    async with failover.open_member(Ledger(), found=True, **options(relay.enter(b"anna"))) as one:
+    async with failover.open_member(Ledger(), create=True, **options(relay.enter(b"anna"))) as one:
         ticket = await one.invite()
     with pytest.raises(failover.Unreachable, match="b'anna'"):
         async with failover.open_member(Ledger(), ticket=ticket, **options(relay.enter(b"ben"))):

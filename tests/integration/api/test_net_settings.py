@@ -61,7 +61,7 @@ def datagrams(path):
 
 async def test_a_capture_contains_the_decrypted_traffic(world, tmp_path, caplog):
     path = tmp_path / "game.pcap"
-    founder = await world.open(found=True, settings=settings(capture=str(path)))
+    founder = await world.open(create=True, settings=settings(capture=str(path)))
     await until(lambda: founder.member.is_host)
     guest = await world.open(ticket=await founder.member.invite())
     await guest.member.request(b"a very secret move")
@@ -84,7 +84,7 @@ async def test_a_key_log_decrypts_recorded_traffic(world, tmp_path, caplog):
     path = tmp_path / "keys.txt"
     path.write_text("# mine\n")
     path.chmod(0o644)
-    founder = await world.open(found=True, settings=settings(key_log=str(path)))
+    founder = await world.open(create=True, settings=settings(key_log=str(path)))
     await until(lambda: founder.member.is_host)
     heard, carry = [], world.air.carry
 
@@ -131,14 +131,14 @@ async def test_a_capture_stops_at_its_size_limit(world, tmp_path, caplog):
 @pytest.mark.parametrize("option", ["capture", "key_log"])
 async def test_an_unwritable_capture_or_key_log_raises_on_open(world, tmp_path, option):
     with pytest.raises(failover.BadSettings, match=r"cannot write the (capture file|key log)"):
-        await world.open(found=True, settings=settings(**{option: str(tmp_path / "nowhere" / "x")}))
+        await world.open(create=True, settings=settings(**{option: str(tmp_path / "nowhere" / "x")}))
 
 
 @pytest.mark.skipif(os.name != "posix", reason="Windows lets only administrators make links")
 async def test_the_key_log_and_the_capture_do_not_follow_symlinks(world, tmp_path):
     (tmp_path / "link").symlink_to(tmp_path / "elsewhere")
     with pytest.raises(failover.BadSettings):
-        await world.open(found=True, settings=settings(key_log=str(tmp_path / "link")))
+        await world.open(create=True, settings=settings(key_log=str(tmp_path / "link")))
     (player,) = await world.cluster(1, settings=settings(capture=str(tmp_path / "link")))
     await player.close()
     assert not (tmp_path / "elsewhere").exists()

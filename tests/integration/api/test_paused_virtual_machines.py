@@ -20,7 +20,7 @@ class Calendar:
 
 async def test_a_host_steps_down_after_a_virtual_machine_pause(world):
     calendar = Calendar()
-    host = await world.open(found=True, unix_time=calendar)
+    host = await world.open(create=True, unix_time=calendar)
     ticket = await host.member.invite(uses=2)
     others = [await world.open(ticket=ticket) for _ in range(2)]
     await until(lambda: voters(host) == 3)
@@ -37,7 +37,7 @@ async def test_a_host_steps_down_after_a_virtual_machine_pause(world):
 
 async def test_a_lone_member_hosts_again_soon_after_a_pause(world):
     calendar = Calendar()
-    alone = await world.open(found=True, unix_time=calendar)
+    alone = await world.open(create=True, unix_time=calendar)
     await until(lambda: alone.member.is_host)
     calendar.gained_s += 3.0
     assert not alone.member.is_host
@@ -49,7 +49,7 @@ async def test_a_lone_member_hosts_again_soon_after_a_pause(world):
 
 async def test_gradual_or_backward_wall_clock_corrections_do_not_depose_the_host(world):
     calendar = Calendar()
-    host = await world.open(found=True, unix_time=calendar)
+    host = await world.open(create=True, unix_time=calendar)
     await until(lambda: host.member.is_host)
     for _ in range(100):
         calendar.gained_s += 0.01

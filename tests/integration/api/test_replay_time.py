@@ -16,7 +16,7 @@ async def test_joining_and_restarting_replay_only_the_last_few_slow_commands() -
 
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
-        host = await world.open(found=True, machine=slow, storage=storage, clock=clock)
+        host = await world.open(create=True, machine=slow, storage=storage, clock=clock)
         for number in range(60):
             await host.member.request(b"%d" % number)
             await trio.sleep(0.01)
@@ -39,7 +39,7 @@ async def test_a_short_game_still_runs_without_a_working_snapshot_method() -> No
     slow.apply_hook = lambda command: spent_s.append(spent_s.pop() + 0.004)
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        host = await world.open(found=True, machine=slow, clock=lambda: trio.current_time() + spent_s[0])
+        host = await world.open(create=True, machine=slow, clock=lambda: trio.current_time() + spent_s[0])
         for number in range(20):
             await host.member.request(b"%d" % number)
         assert len(slow.commands) == 20

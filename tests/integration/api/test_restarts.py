@@ -33,7 +33,7 @@ class Game:
             self.storages.append(MemoryStorage())
             self.players.append(
                 await self._world.open(
-                    found=not number, ticket=ticket, name=str(number), storage=self.storages[-1], settings=SOON
+                    create=not number, ticket=ticket, name=str(number), storage=self.storages[-1], settings=SOON
                 )
             )
             await until(lambda: self.players[0].member.is_host)

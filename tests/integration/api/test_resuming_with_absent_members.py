@@ -38,7 +38,7 @@ class Friends:
         if name not in self.storages:
             self.storages[name] = MemoryStorage()
             ticket = await next(iter(self.here.values())).member.invite() if self.here else None
-            options |= {"ticket": ticket, "found": ticket is None}
+            options |= {"ticket": ticket, "create": ticket is None}
         self.here[name] = await self.world.open(
             name=name, at=self.places.get(name), storage=self.storages[name], settings=self.settings, **options
         )

@@ -20,7 +20,7 @@ async def test_removing_a_member_closes_the_short_code_along_with_its_invite(lan
     """Otherwise the code would hand out a ticket that no longer works."""
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         bob = await world.open(ticket=await ada.member.invite())
         code = await ada.member.short_code()
         await ada.member.remove(bob.member.id)
@@ -34,7 +34,7 @@ async def test_removing_a_member_closes_the_short_code_along_with_its_invite(lan
 async def test_a_short_code_admits_one_member_like_a_ticket(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code = await ada.member.short_code()
         assert len(code) == 9 and code[4] == "-"
         bob = await world.open(ticket=code.lower().replace("-", " "))
@@ -67,7 +67,7 @@ async def test_the_error_for_a_lost_reply_mentions_the_local_firewall_and_ticket
     monkeypatch.setattr(MemoryLanSockets, "send", lost_if_from_the_giver)
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code, ticket = await ada.member.short_code(), await ada.member.invite()
         with pytest.raises(
             failover.Unreachable, match=r"if this computer runs a stateful firewall, ask for a ticket instead"
@@ -83,7 +83,7 @@ async def test_the_error_for_a_lost_reply_mentions_the_local_firewall_and_ticket
 async def test_the_error_for_a_busy_game_suggests_trying_again(lan, monkeypatch, ignored, message):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        code = await (await world.open(found=True)).member.short_code()
+        code = await (await world.open(create=True)).member.short_code()
         with monkeypatch.context() as busy:
             busy.setattr(CodeServer, ignored, lambda *_: None)
             with pytest.raises(failover.Unreachable, match=message) as raised:
@@ -96,7 +96,7 @@ async def test_the_error_for_a_busy_game_suggests_trying_again(lan, monkeypatch,
 async def test_a_wrong_short_code_raises_a_clear_error(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code = await ada.member.short_code()
         other = ("0" if code[0] != "0" else "1") + code[1:]
         with trio.fail_after(3), pytest.raises(failover.Unreachable, match="check it for typos"):
@@ -111,7 +111,7 @@ async def test_a_wrong_short_code_raises_a_clear_error(lan):
 async def test_a_short_code_ends_on_close_replacement_expiry_or_member_shutdown(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         codes = [await ada.member.short_code(), await ada.member.short_code(valid_s=60)]
         await until(lambda: sum(end.is_open for end in lan.ends.values()) == 1)
         with pytest.raises(failover.Unreachable):
@@ -134,7 +134,7 @@ async def test_a_short_code_ends_on_close_replacement_expiry_or_member_shutdown(
 async def test_an_existing_member_resumes_even_if_its_short_code_is_used_up(lan):
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), failover.MemoryStorage()
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code = await ada.member.short_code()
         bob = await world.open(ticket=code, storage=storage)
         await bob.close()
@@ -150,7 +150,7 @@ async def test_secrets_never_appear_in_logs_announcements_or_reprs(lan, caplog):
     caplog.set_level(logging.DEBUG)
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         ticket = await ada.member.invite()
         code = await ada.member.short_code()
         bob = await world.open(ticket=code)
@@ -172,7 +172,7 @@ async def test_secrets_never_appear_in_logs_announcements_or_reprs(lan, caplog):
 async def test_a_listed_game_can_be_discovered_and_joined(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada, eve = await world.open(found=True), await world.open(found=True)
+        ada, eve = await world.open(create=True), await world.open(create=True)
         codes = [await ada.member.short_code(listed="Ada\x07  plays", uses=2)]
         codes.append(await eve.member.short_code(listed="Eve · 1 of 4"))
         began = trio.current_time()
@@ -191,7 +191,7 @@ async def test_a_listed_game_can_be_discovered_and_joined(lan):
 async def test_a_code_without_a_title_is_not_listed(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code = await ada.member.short_code()
         assert await listed(lan) == []
         assert not [data for data in lan.said if data[4] == LISTED or code.encode() in data]
@@ -202,7 +202,7 @@ async def test_a_code_without_a_title_is_not_listed(lan):
 async def test_relist_changes_the_title_only_while_a_code_is_listed(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         with pytest.raises(failover.UsageError, match="no short code is listed"):
             ada.member.relist("Ada")
         code = await ada.member.short_code(listed="Ada · 1 of 4 seats")
@@ -227,7 +227,7 @@ async def test_relist_changes_the_title_only_while_a_code_is_listed(lan):
 async def test_an_invalid_title_or_duration_raises_and_changes_nothing(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         code = await ada.member.short_code(listed="ä" * 48)
         for wrong in ("ä" * 48 + "b", "\u200b", "\x00\ud800"):
             with pytest.raises(failover.UsageError, match="1 to 96 bytes"):
@@ -242,7 +242,7 @@ async def test_an_invalid_title_or_duration_raises_and_changes_nothing(lan):
 async def test_removing_a_member_ends_the_listing_along_with_its_invite(lan):
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        ada = await world.open(found=True)
+        ada = await world.open(create=True)
         bob = await world.open(ticket=await ada.member.invite())
         await ada.member.short_code(listed="Ada")
         await ada.member.remove(bob.member.id)

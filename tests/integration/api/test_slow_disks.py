@@ -68,7 +68,7 @@ async def slow_third(world, nursery):
         ticket = await players[0].member.invite() if players else None
         players.append(
             await world.open(
-                found=not players,
+                create=not players,
                 ticket=ticket,
                 name=str(number),
                 storage=MemoryStorage(),

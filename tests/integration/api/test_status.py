@@ -76,7 +76,7 @@ async def test_failures_survived_does_not_dip_during_a_voter_change(world, nurse
 @pytest.mark.parametrize("size", [3, *long(5)])
 async def test_the_host_may_fail_as_soon_as_it_reports_surviving_a_failure(world, air, size):
     """During a voter change, the others need the host until they have the entry that completes the change."""
-    founder = await world.open(found=True)
+    founder = await world.open(create=True)
     await until(lambda: founder.member.is_host)
     ticket = await founder.member.invite(uses=size)
     others = [await world.open(ticket=ticket) for _ in range(size - 1)]

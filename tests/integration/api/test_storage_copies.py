@@ -24,7 +24,7 @@ class Trio:
 
     async def begin(self) -> None:
         """Start the cluster, back up the third member, then restart that member and commit another command."""
-        founder = await self.world.open(found=True, name="0", storage=self.storages[0])
+        founder = await self.world.open(create=True, name="0", storage=self.storages[0])
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite(uses=2)
         self.players = [founder]

@@ -56,7 +56,7 @@ class Table:
 
     async def sit_down(self, machine: Callable[[], Ledger]) -> None:
         """Start all three members with this state machine. The first is the host."""
-        await self.open(0, machine(), found=True, name="0")
+        await self.open(0, machine(), create=True, name="0")
         await until(lambda: self.players[0].member.is_host)
         ticket = await self.players[0].member.invite(uses=2)
         for number in (1, 2):
@@ -324,7 +324,7 @@ async def check_updates(steps: list[tuple[int, int, bool]]) -> None:
 async def test_a_witness_does_not_block_a_version_upgrade() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
-        players = [await world.open(found=True, storage=storage)]
+        players = [await world.open(create=True, storage=storage)]
         await until(lambda: players[0].member.is_host)
         witness = await world.open(machine=WitnessMachine(), ticket=await players[0].member.invite())
         await until(lambda: [info.kind for info in players[0].member.status().members].count("witness") == 1)
@@ -401,7 +401,7 @@ async def test_a_downgrade_before_the_upgrade_delays_it() -> None:
 async def test_an_incompatible_joiner_is_rejected_with_both_versions_in_the_error() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        founder = await world.open(found=True, machine=Rules(2))
+        founder = await world.open(create=True, machine=Rules(2))
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite()
         storage = MemoryStorage()
@@ -425,7 +425,7 @@ async def test_an_invalid_state_machine_version_creates_no_cluster() -> None:
     async with trio.open_nursery() as nursery:
         storage = MemoryStorage()
         with pytest.raises(failover.UsageError, match="must be integers"):
-            await World(nursery, Air()).open(found=True, machine=Rules(0), storage=storage)
+            await World(nursery, Air()).open(create=True, machine=Rules(0), storage=storage)
         assert storage.identity() is None
 
 
@@ -435,7 +435,7 @@ async def test_an_invalid_state_machine_version_creates_no_cluster() -> None:
 async def one_behind(world: World) -> tuple[list[Player], MemoryStorage]:
     """Open three members. The first has feature level 0, and the others have the current level."""
     storage = MemoryStorage()
-    players = [await world.open(found=True, name="Ada", level=0, storage=storage)]
+    players = [await world.open(create=True, name="Ada", level=0, storage=storage)]
     await until(lambda: players[0].member.is_host)
     ticket = await players[0].member.invite(uses=3)
     players += [await world.open(ticket=ticket, name=name) for name in ("Ben", "Cyd")]
@@ -554,7 +554,7 @@ async def test_an_unsupported_entry_stops_an_older_library_with_a_clear_error() 
 async def test_a_newcomer_with_an_older_library_is_not_admitted() -> None:
     async with trio.open_nursery() as nursery:
         world = World(nursery, Air())
-        founder = await world.open(found=True)
+        founder = await world.open(create=True)
         await until(lambda: founder.member.is_host)
         ticket = await founder.member.invite()
         with pytest.raises(failover.NotAdmitted, match="feature level 1, but this program has level 0; update"):

@@ -161,7 +161,7 @@ async def test_a_closed_witness_gives_up_its_vote_and_remains_a_member(world, ai
 
 async def test_a_storage_cannot_switch_between_witness_and_player(world):
     player, witness = failover.MemoryStorage(), failover.MemoryStorage()
-    ada = await world.open(found=True, storage=player)
+    ada = await world.open(create=True, storage=player)
     await until(lambda: ada.member.is_host)
     (await world.open(is_witness=True, ticket=await ada.member.invite(), storage=witness)).closing.set()
     with pytest.raises(failover.UsageError, match="belongs to a witness"):
@@ -178,7 +178,7 @@ async def test_a_witness_cannot_create_a_cluster(world):
 
 async def test_a_joining_witness_needs_approval_like_any_member(world):
     settings = failover.Settings(confirm_identity=True)
-    ada = await world.open(found=True, settings=settings)
+    ada = await world.open(create=True, settings=settings)
     await until(lambda: ada.member.is_host)
     ticket = await ada.member.invite()
 

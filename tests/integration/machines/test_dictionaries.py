@@ -24,7 +24,7 @@ from tests.support.world import Air, World, host_of, settled, voters
 async def boards(world: World, size: int, **options) -> tuple[list, list[Dictionary]]:
     """Open a cluster, and return its players and a `Dictionary` for each."""
     make = options.pop("make", DictionaryMachine)
-    founder = await world.open(found=True, machine=make(), **options)
+    founder = await world.open(create=True, machine=make(), **options)
     await until(lambda: founder.member.is_host)
     players = [founder]
     for _ in range(size - 1):
@@ -319,7 +319,7 @@ async def test_a_handle_requires_the_matching_state_machine(world):
     with pytest.raises(failover.UsageError):
         async with use_queue(players[0].member):
             pass
-    other = await world.open(found=True, machine=QueueMachine())
+    other = await world.open(create=True, machine=QueueMachine())
     with pytest.raises(failover.UsageError):
         Dictionary(other.member)
     assert board.view.encode_value(1) == PLAIN.encode(1)

@@ -42,7 +42,7 @@ async def desks(
     world: World, nursery: trio.Nursery, size: int, **options: Any
 ) -> tuple[list[Player], list[Queue]]:
     """Open a cluster, and return its players and a `Queue` for each."""
-    players = [await world.open(found=True, machine=QueueMachine(), **options)]
+    players = [await world.open(create=True, machine=QueueMachine(), **options)]
     await until(lambda: players[0].member.is_host)
     for _ in range(size - 1):
         ticket = await players[0].member.invite()
@@ -295,7 +295,7 @@ async def test_a_cancelled_nack_still_requeues_the_item(world, nursery):
 
 
 async def test_invalid_or_oversized_items_raise_and_a_full_queue_raises_full(world, nursery):
-    player = await world.open(found=True, machine=QueueMachine(size_max=130_000))
+    player = await world.open(create=True, machine=QueueMachine(size_max=130_000))
     async with use_queue(player.member) as queue:
         for topic, value in (("t" * 256, 1), (1, 1), ("t", bytes(60_001)), ("t", {1, 2}), ("\ud800", 1)):
             with pytest.raises(failover.UsageError):

@@ -24,7 +24,7 @@ async def asked(player, move):
 
 
 async def test_rules_replicate_moves_and_return_exceptions_as_error_replies(world):
-    first = await world.open(found=True, machine=Coins())
+    first = await world.open(create=True, machine=Coins())
     second = await world.open(ticket=await first.member.invite(), machine=Coins())
     assert await asked(second, {"take": 3}) == 7
     assert await asked(first, {"take": 8}) == {"error": "ValueError: there are not so many"}
@@ -35,7 +35,7 @@ async def test_rules_replicate_moves_and_return_exceptions_as_error_replies(worl
 
 
 async def test_readers_cannot_change_the_state(world):
-    player = await world.open(found=True, machine=Coins())
+    player = await world.open(create=True, machine=Coins())
     player.member.state["left"] = 99
     assert await asked(player, {"take": 1}) == 9
 
@@ -69,6 +69,6 @@ async def test_one_cluster_has_a_dictionary_and_a_queue(world, nursery):
 
 
 async def pair(world):
-    ann = await world.open(found=True, machine=ServiceMachine())
+    ann = await world.open(create=True, machine=ServiceMachine())
     await until(lambda: ann.member.is_host)
     return ann, await world.open(ticket=await ann.member.invite(), machine=ServiceMachine())

@@ -17,7 +17,7 @@ async def hear(who: failover.Member, kind: type[failover.Event]) -> failover.Eve
 async def test_equal_states_are_never_reported_as_diverged() -> None:
     settings = failover.Settings(digest_every=2)
     async with (
-        member(found=True, settings=settings) as founder,
+        member(create=True, settings=settings) as founder,
         member(ticket=await founder.invite(), settings=settings) as other,
     ):
         await voters(2, founder, other)
@@ -29,7 +29,7 @@ async def test_equal_states_are_never_reported_as_diverged() -> None:
 
 
 async def test_breaking_out_of_the_event_iterator_loses_no_events() -> None:
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         await founder.request(b"a")
         await hear(founder, failover.HostChanged)
         await hear(founder, failover.BecomeHost)
@@ -39,6 +39,6 @@ async def test_an_exception_in_the_wake_callback_does_not_stop_the_member() -> N
     def wake() -> None:
         raise RuntimeError("the window is closed")
 
-    async with member(found=True, wake=wake) as alone:
+    async with member(create=True, wake=wake) as alone:
         assert await alone.request(b"a", timeout=2) == b"1"
         assert await alone.request(b"b", timeout=2) == b"2"

@@ -15,7 +15,7 @@ ASKS = failover.Settings(confirm_identity=True, confirm_within_s=20.0)
 
 
 async def test_invites_are_listed_and_closed():
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         await founder.invite(uses=3, expires_s=0)
         await founder.invite(uses=1, expires_s=60)
         first, second = founder.invites()
@@ -37,14 +37,14 @@ async def test_invites_are_listed_and_closed():
     ],
 )
 async def test_invalid_or_host_only_actions_are_refused(action):
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         with pytest.raises(failover.Refused):
             await founder._parts.requests.act(action)
 
 
 @pytest.mark.parametrize("answer", ["yes", "no"])
 async def test_the_application_decides_about_a_joiner(answer):
-    async with member(found=True, settings=ASKS) as founder:
+    async with member(create=True, settings=ASKS) as founder:
         ticket = await founder.invite()
 
         async def decide() -> None:

@@ -4,7 +4,7 @@ from tests.support.tally import member
 
 
 async def test_thirty_members_can_join_and_leave_in_turn() -> None:
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         for _ in range(30):
             async with member(ticket=await founder.invite()) as guest:
                 await guest.leave()

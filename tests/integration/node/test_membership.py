@@ -30,7 +30,7 @@ class FailsOnce(MemoryStorage):
 
 async def test_a_joiner_that_crashed_after_admission_can_reuse_its_single_use_ticket() -> None:
     storage = FailsOnce()
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         ticket = await founder.invite(uses=1)
         with pytest.raises(StorageFailed):
             async with member(ticket=ticket, storage=storage):
@@ -44,7 +44,7 @@ async def test_a_joiner_that_crashed_after_admission_can_reuse_its_single_use_ti
 
 
 async def test_a_member_cannot_update_another_members_addresses() -> None:
-    async with member(found=True) as founder, member(ticket=await founder.invite()) as other:
+    async with member(create=True) as founder, member(ticket=await founder.invite()) as other:
         with pytest.raises(failover.Refused):
             await other._parts.requests.act(UpdateAddresses(MemberInfo(founder.id, "x", ("127.0.0.1:1",))))
 
@@ -55,7 +55,7 @@ async def test_ignored_requests_never_stop_the_host_from_receiving_new_ones() ->
             if request.body == b"answer me":
                 await request.propose()
 
-    async with member(found=True, serve=serve) as alone:
+    async with member(create=True, serve=serve) as alone:
         await until(lambda: alone.is_host)
         for _ in range(18):
             with trio.move_on_after(0.01):
@@ -67,7 +67,7 @@ async def test_ignored_requests_never_stop_the_host_from_receiving_new_ones() ->
 
 async def test_only_one_of_two_concurrent_joiners_can_use_a_single_use_ticket() -> None:
     """Related bug: Tailscale, TS-2025-007."""
-    async with member(found=True) as founder:
+    async with member(create=True) as founder:
         ticket, outcomes = await founder.invite(uses=1), []
 
         async def join() -> None:

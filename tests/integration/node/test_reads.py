@@ -11,7 +11,7 @@ from tests.support.tally import member
 async def test_a_read_after_a_barrier_sees_all_previously_answered_requests(reads: str) -> None:
     settings = failover.Settings(reads=reads)
     async with (
-        member(found=True, settings=settings) as founder,
+        member(create=True, settings=settings) as founder,
         member(ticket=await founder.invite(), settings=settings) as other,
     ):
         with trio.fail_after(10):

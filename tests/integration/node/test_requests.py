@@ -20,7 +20,7 @@ async def refusing(host: failover.Host) -> None:
 
 
 async def test_many_refusals_do_not_block_later_requests() -> None:
-    async with member(found=True, serve=refusing) as alone:
+    async with member(create=True, serve=refusing) as alone:
         await alone.request(b"a")
         for _ in range(WINDOW + 10):
             with pytest.raises(failover.Refused):
@@ -29,7 +29,7 @@ async def test_many_refusals_do_not_block_later_requests() -> None:
 
 
 async def test_one_long_pending_request_does_not_make_other_outcomes_unknown() -> None:
-    async with member(found=True, serve=refusing) as alone, trio.open_nursery() as nursery:
+    async with member(create=True, serve=refusing) as alone, trio.open_nursery() as nursery:
 
         async def give_up_after(seconds: float) -> None:
             with pytest.raises(failover.OutcomeUnknown):

@@ -23,7 +23,7 @@ async def test_several_tasks_may_take_requests() -> None:
                 nursery.start_soon(take_one)
             await trio.sleep_forever()
 
-    async with member(found=True, serve=serve) as alone:
+    async with member(create=True, serve=serve) as alone:
         for number in (b"1", b"2", b"3"):
             assert await alone.request(number, timeout=2) == number
 
@@ -43,7 +43,7 @@ async def test_a_request_can_be_answered_only_once() -> None:
                 host.propose(b"x", answering=request)
             heard.append(request.body)
 
-    async with member(found=True, serve=serve) as alone:
+    async with member(create=True, serve=serve) as alone:
         assert await alone.request(b"propose", timeout=2) == b"1"
         with pytest.raises(failover.Refused):
             await alone.request(b"refuse", timeout=2)
@@ -62,7 +62,7 @@ async def test_a_cancelled_proposal_has_no_effect() -> None:
             else:
                 await request.propose()
 
-    async with member(found=True, serve=serve) as alone:
+    async with member(create=True, serve=serve) as alone:
         with pytest.raises(failover.Refused):
             await alone.request(b"cancelled", timeout=2)
         assert await alone.request(b"a", timeout=2) == b"1"
@@ -70,7 +70,7 @@ async def test_a_cancelled_proposal_has_no_effect() -> None:
 
 async def test_a_backlog_of_uncommitted_requests_does_not_depose_the_host() -> None:
     timing = failover.Timing(uncommitted_bytes=100_000)
-    async with member(found=True, settings=failover.Settings(timing=timing)) as alone:
+    async with member(create=True, settings=failover.Settings(timing=timing)) as alone:
         await alone.request(b"first")
         epoch = alone.epoch
         async with trio.open_nursery() as nursery:
@@ -95,7 +95,7 @@ async def test_every_host_method_raises_not_host_once_the_lease_has_expired() ->
 
     surroundings = virtual_surroundings(clock=clock)
     async with (
-        member(found=True, serve=serve, surroundings=surroundings) as founder,
+        member(create=True, serve=serve, surroundings=surroundings) as founder,
         member(ticket=await founder.invite()) as other,
         trio.open_nursery() as nursery,
     ):
@@ -134,7 +134,7 @@ async def test_a_failed_host_is_replaced_even_if_its_chosen_successor_is_unreach
 
     settings = failover.Settings(timing=failover.Timing(hand_over_s=0.2))
     async with (
-        member(found=True, serve=serve, settings=settings) as founder,
+        member(create=True, serve=serve, settings=settings) as founder,
         member(ticket=await founder.invite(), settings=settings) as one,
         member(ticket=await founder.invite(), settings=settings) as two,
     ):

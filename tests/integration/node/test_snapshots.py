@@ -26,7 +26,7 @@ SOON = failover.Settings(timing=failover.Timing(snapshot_entries=16, kept_entrie
 async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(where: str, tmp_path: Path) -> None:
     """Related bugs: etcd-io/etcd#13766, #13967."""
     storage = MemoryStorage() if where == "memory" else tmp_path / "a.db"
-    async with member(found=True, storage=storage, settings=SOON) as alone, trio.open_nursery() as nursery:
+    async with member(create=True, storage=storage, settings=SOON) as alone, trio.open_nursery() as nursery:
         for number in range(100):
             nursery.start_soon(alone.request, str(number).encode())
         await until(lambda: alone.status().snapshot_index >= 16)  # the snapshot is stored while requests continue
@@ -39,7 +39,7 @@ async def test_a_restart_from_a_snapshot_applies_what_followed_it_exactly_once(w
 
 
 async def test_a_joiner_starts_from_the_snapshot_and_the_entries_after_it() -> None:
-    async with member(found=True, settings=SOON) as founder:
+    async with member(create=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
         async with member(ticket=await founder.invite(), settings=SOON) as newcomer:
@@ -52,7 +52,7 @@ async def test_a_joiner_starts_from_the_snapshot_and_the_entries_after_it() -> N
 async def test_a_replaced_snapshot_is_never_sent_under_the_old_index() -> None:
     """Otherwise the joiner would apply the entries between the two snapshots a second time."""
     storage = MemoryStorage()
-    async with member(found=True, storage=storage, settings=SOON) as founder:
+    async with member(create=True, storage=storage, settings=SOON) as founder:
         stored, newest = [None], storage.snapshot_meta
         while len(stored) < 4:
             await founder.request(b"move")
@@ -68,7 +68,7 @@ async def test_a_replaced_snapshot_is_never_sent_under_the_old_index() -> None:
 
 
 async def test_an_unreadable_snapshot_is_dropped_and_the_retry_is_installed() -> None:
-    async with member(found=True, settings=SOON) as founder:
+    async with member(create=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
         peers, sent = founder._parts.engine._peers, list[object]()
@@ -93,7 +93,7 @@ class Choosy(Tally):
 
 async def test_a_failed_restore_leaves_the_storage_unchanged() -> None:
     storage = MemoryStorage()
-    async with member(found=True, settings=SOON) as founder:
+    async with member(create=True, settings=SOON) as founder:
         for number in range(50):
             await founder.request(str(number).encode())
         with pytest.raises(failover.MachineFailed, match="restore raised"):
@@ -106,7 +106,7 @@ async def test_a_failed_restore_leaves_the_storage_unchanged() -> None:
 
 async def test_an_unreadable_stored_snapshot_raises_storage_corrupt() -> None:
     storage = MemoryStorage()
-    async with member(found=True, storage=storage, settings=SOON) as alone:
+    async with member(create=True, storage=storage, settings=SOON) as alone:
         for _ in range(40):
             await alone.request(b"a")
         await until(lambda: storage.snapshot_meta() is not None)
@@ -121,7 +121,7 @@ async def test_an_unreadable_stored_snapshot_raises_storage_corrupt() -> None:
 async def test_a_renamed_member_without_a_quorum_closes_cleanly() -> None:
     storage = MemoryStorage()
     async with (
-        member(found=True, settings=SOON) as founder,
+        member(create=True, settings=SOON) as founder,
         member(ticket=await founder.invite(), storage=storage, settings=SOON) as other,
     ):
         for _ in range(40):
@@ -135,7 +135,7 @@ async def test_a_renamed_member_without_a_quorum_closes_cleanly() -> None:
 async def test_calls_that_need_a_host_time_out_without_one() -> None:
     storage = MemoryStorage()
     patient = failover.Settings(request_timeout_s=0.1)
-    async with member(found=True) as founder, member(ticket=await founder.invite(), storage=storage) as other:
+    async with member(create=True) as founder, member(ticket=await founder.invite(), storage=storage) as other:
         await other.request(b"a")
     async with member(storage=storage, settings=patient) as alone:
         for call in (alone.leave, alone.invite, lambda: alone.remove(founder.id)):
@@ -172,7 +172,7 @@ async def test_a_host_that_cannot_send_its_snapshot_keeps_running_and_retries(fa
         async with member(ticket=ticket, settings=SOON) as newcomer:
             joined.append(newcomer.state)
 
-    async with member(found=True, settings=SOON) as founder, trio.open_nursery() as nursery:
+    async with member(create=True, settings=SOON) as founder, trio.open_nursery() as nursery:
         await fill_log(founder)
         with fault:
             nursery.start_soon(join, await founder.invite())
@@ -185,7 +185,7 @@ async def test_a_host_that_cannot_send_its_snapshot_keeps_running_and_retries(fa
 
 async def test_each_copy_of_a_sent_snapshot_is_kept_for_its_full_time_and_then_dropped(monkeypatch) -> None:
     monkeypatch.setattr(snapshots, "COPY_KEPT_S", 4.0)
-    async with member(found=True, settings=SOON) as founder:
+    async with member(create=True, settings=SOON) as founder:
         sender = founder._parts.snapshots
         for _ in range(2):
             await fill_log(founder)
@@ -198,7 +198,7 @@ async def test_each_copy_of_a_sent_snapshot_is_kept_for_its_full_time_and_then_d
 
 async def test_a_received_snapshot_supersedes_one_that_is_still_being_taken() -> None:
     storage = MemoryStorage()
-    async with member(found=True, storage=storage, settings=SOON) as alone:
+    async with member(create=True, storage=storage, settings=SOON) as alone:
         await fill_log(alone)
         received = storage.snapshot_meta()
         content = io.BytesIO(b"".join(storage.read_snapshot()))
@@ -217,7 +217,7 @@ async def test_a_received_snapshot_supersedes_one_that_is_still_being_taken() ->
 async def test_a_replay_skips_an_empty_or_foreign_storage_and_reports_an_unreadable_snapshot(tmp_path) -> None:
     path = tmp_path / "a.db"
     assert replay_storage(Tally(), path) is None
-    async with member(found=True, storage=path, settings=SOON) as alone, member(found=True) as stranger:
+    async with member(create=True, storage=path, settings=SOON) as alone, member(create=True) as stranger:
         await fill_log(alone)
         own_ticket = await alone.invite()
         foreign_ticket = await stranger.invite()

@@ -88,7 +88,7 @@ class Service:
     async def add(self, command: str | None, *, name: str = "", size: int = 3) -> Machine:
         name = name or f"m{len(self.machines)}"
         coordinator = Coordinator("office", size, CommandRunner([command, name], {}) if command else None)
-        entry = {"ticket": await self.machines[0].player.member.invite()} if self.machines else {"found": True}
+        entry = {"ticket": await self.machines[0].player.member.invite()} if self.machines else {"create": True}
         player = await self._world.open(
             machine=ServiceMachine(),
             name=name,
@@ -308,7 +308,7 @@ async def test_a_report_from_a_later_release_is_understood_and_a_malformed_one_i
 
 async def test_a_member_that_stops_during_the_readiness_check_ends_the_coordinator_quietly(world, monkeypatch):
     """An exception group would keep a superseded machine from rejoining, because it hides the `Superseded`."""
-    member = (await world.open(machine=ServiceMachine(), name="m0", found=True)).member
+    member = (await world.open(machine=ServiceMachine(), name="m0", create=True)).member
 
     async def read_barrier(_):
         scope.cancel()  # as the machine does when it receives `Stopped`

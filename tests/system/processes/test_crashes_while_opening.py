@@ -50,8 +50,8 @@ def test_creating_a_cluster_resumes_after_a_crash_at_any_point(tmp_path, opened_
     for statement in STATEMENTS:
         (tmp_path / "crashing.db").unlink(missing_ok=True)
         (tmp_path / "crashing.db-wal").unlink(missing_ok=True)
-        died += killed(tmp_path, statement, found=True)
-        child = opened_again(found=True)
+        died += killed(tmp_path, statement, create=True)
+        child = opened_again(create=True)
         assert child.ask("request", body=f"after {statement}")["reply"] == "1"
         child.__exit__(None, None, None)
     assert died >= 3, "too few crashes happened during opening; update STATEMENTS"

@@ -38,7 +38,7 @@ def test_the_error_for_a_port_in_use_names_the_port(tmp_path, complaint):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken:
         taken.bind(("127.0.0.1", 0))
         port = taken.getsockname()[1]
-        line = complaint(found=True, port=port)
+        line = complaint(create=True, port=port)
     assert line.startswith("PortInUse: ")
     assert str(port) in line
 
@@ -75,6 +75,6 @@ def test_a_damaged_storage_file_is_reported_and_not_modified(open_cluster, tmp_p
 
 
 def test_a_misspelled_setting_is_reported_by_name(complaint):
-    line = complaint(found=True, settings="request_timeouts_s = 3")
+    line = complaint(create=True, settings="request_timeouts_s = 3")
     assert line.startswith("BadSettings: ")
     assert "request_timeouts_s" in line

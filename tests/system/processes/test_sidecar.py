@@ -51,7 +51,7 @@ def test_the_sidecar_hands_over_and_exits_once_its_game_and_its_parent_are_gone(
 
 
 def test_a_game_has_time_to_connect_even_if_the_sidecars_stdin_is_closed(start):
-    running = start("--found")  # the old name of --create
+    running = start("--create")
     running.process.stdin.close()
     time.sleep(1)
     assert running.play().ask("request", body=1)["type"] == "command"
@@ -80,7 +80,7 @@ def test_a_failed_open_is_reported_to_the_game_which_may_retry(start):
     game = start().play()
     refused = game.ask("open", ticket="failover1-cut-off")
     assert refused["error"] == "BadTicket"
-    assert game.ask("open", found=True, name="ada")["value"] is None  # the old name of `create`
+    assert game.ask("open", create=True, name="ada")["value"] is None  # the old name of `create`
     assert game.ask("open", create=True)["error"] == "UsageError"
     assert game.hear("opened")["name"] == "ada"
 

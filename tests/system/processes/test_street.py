@@ -46,19 +46,3 @@ def test_three_games_continue_while_each_host_in_turn_is_killed(tmp_path, requir
         for name, player in players.items():
             steps = made[name] + player.steps()
             assert steps == [*range(1, len(steps) + 1)], "a step was lost or applied twice"
-
-
-@pytest.mark.parametrize("languages", [("python", "csharp", "godot3"), ("python", "python", "node")], ids="-".join)
-def test_games_that_use_the_old_client_names_still_receive_messages(tmp_path, require, observer, languages):
-    for program in {program for language in languages for program in NEEDED[language]}:
-        require(shutil.which(program) is not None, f"needs {program}")
-    old_names = {"on_message": "hear", "onMessage": "hear", "OnMessage": "Hear", "--create": "--found"}
-    with street(tmp_path, dict(zip(NAMES, languages, strict=True)), renames=old_names) as start:
-        players = {"ada": start("ada", "--found")}
-        ticket = players["ada"].ticket()
-        players |= {name: start(name, f"--ticket={ticket}") for name in NAMES[1:]}
-        for player in players.values():
-            player.walk_on()
-        players.pop(observer.wait_for_host().name).kill()
-        for survivor in players.values():
-            survivor.wait_for(r"\w+ hosts: \d+ ms")  # printed by the game's `hear` method

@@ -56,7 +56,7 @@ class Cluster:
         self._storages: dict[Child, str | None] = {}
         self._names = count(1)
         try:
-            founder = self._start(found=True)
+            founder = self._start(create=True)
             self.wait_for(lambda: founder.ask("status")["is_host"], "the first member is not the host")
             if size > 1:
                 ticket = founder.ask("invite", uses=size)["ticket"]

@@ -4,7 +4,7 @@ The worker times its own commits and requests. All timestamps are seconds on CLO
 on a computer share.
 
 With `--baseline`, this module imports an older revision of the library. It must therefore use only names that both
-revisions have, such as `found=` rather than `create=`.
+revisions have.
 """
 
 import cProfile
@@ -69,7 +69,7 @@ class Worker:
             self.machine,
             storage=self.options.get("storage"),
             ticket=self.options.get("ticket"),
-            found=self.options.get("found", False),
+            create=self.options.get("found", False),
             name=self.options.get("name", "member"),
             bind=self.options.get("bind", "127.0.0.1"),
             serve=self.serve,

@@ -39,7 +39,7 @@ import failover
 from tests.tools.benchmarks.machine import Store
 
 async def main():
-    async with failover.open_member(Store(), found=True, bind="127.0.0.1") as member:
+    async with failover.open_member(Store(), create=True, bind="127.0.0.1") as member:
 {body}
 
 trio.run(main)

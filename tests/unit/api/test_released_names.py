@@ -1,17 +1,15 @@
-"""Tests backward compatibility: every released name, parameter, command and option still exists."""
+"""Every name, parameter, command and option that the previous release documents still exists."""
 
 import json
-import re
+import subprocess
+import sys
 from collections.abc import Iterator
-from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.unit.api.programs.public_api import public_api
-
-RELEASES = sorted((Path(__file__).parent / "data").glob("released-*.json"))
+from tests.support.paths import ROOT
 
 
 def breaks(before: str, now: str) -> Iterator[str]:
@@ -52,16 +50,14 @@ def missing(before: Any, now: Any, where: str) -> Iterator[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.stem)
-def test_the_api_of_every_release_is_still_available(release):
+def test_the_documented_api_of_the_previous_release_is_still_available():
+    (release,) = (Path(__file__).parent / "data").glob("released-*.json")
     before = json.loads(release.read_text(encoding="utf-8"))
     assert len(before["names"]["failover"]) >= 80
-    for package, names in before["names"].items():
-        for name, described in names.items():
-            # A signature shows only the new name of a field. test_aliases.py checks the old keywords.
-            for old, new in getattr(getattr(import_module(package), name, None), "_renamed_fields", {}).items():
-                described[""] = re.sub(rf"\b{old}=", f"{new}=", described[""])
-    assert list(missing(before, public_api(), "")) == []
+    # The program changes pyglet's global options, so it runs in a process of its own.
+    command = [sys.executable, "-m", "tests.unit.api.programs.public_api"]
+    now = json.loads(subprocess.check_output(command, cwd=ROOT))
+    assert list(missing(before, now, "")) == []
 
 
 @pytest.mark.parametrize(

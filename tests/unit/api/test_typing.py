@@ -52,10 +52,10 @@ def show(member: failover.Member) -> None:
     reveal_type(member.state)
 
 
-member = failover.start_member(Counter(), found=True, serve=serve)
+member = failover.start_member(Counter(), create=True, serve=serve)
 reveal_type(member.state)
-failover.start_member(Counter(), fuond=True)
-failover.start_member(TextReply(), found=True)
+failover.start_member(Counter(), craete=True)
+failover.start_member(TextReply(), create=True)
 reveal_type(failover.rooms.InvalidMove("no"))
 reveal_type(failover.hosting.HostUnavailable("no"))
 failover.roms
@@ -73,7 +73,7 @@ def test_mypy_infers_the_state_type_and_reports_mistakes(tmp_path):
         'Argument 1 to "propose" of "Request" has incompatible type "str"',
         'Revealed type is "object"',
         'Revealed type is "int"',
-        'Unexpected keyword argument "fuond" for "start_member"; did you mean "found"?',
+        'Unexpected keyword argument "craete" for "start_member"; did you mean "create"?',
         'Argument 1 to "start_member" has incompatible type "TextReply"',
         'Revealed type is "failover.rooms.game.InvalidMove"',
         'Revealed type is "failover.hosting.locator.HostUnavailable"',

@@ -15,7 +15,7 @@ from failover.machines import DictionaryMachine
 
 def start():
     settings = failover.Settings(lan_discovery=False)
-    return failover.start_member(DictionaryMachine(), found=True, bind="127.0.0.1", settings=settings)
+    return failover.start_member(DictionaryMachine(), create=True, bind="127.0.0.1", settings=settings)
 
 
 def is_frozen():

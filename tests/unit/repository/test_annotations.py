@@ -7,8 +7,10 @@ from importlib import import_module
 import pytest
 
 from tests.support.paths import ROOT
-from tests.unit.api.programs.public_api import PACKAGES
+from tests.tools.api_reference import PAGES
 
+PACKAGES = sorted({page.package for page in PAGES.values()} - {"failover.ui.pygame", "failover.ui.pyglet"})
+"""The documented packages that need no graphical toolkit."""
 FUTURE_IMPORT = "\nfrom __future__ import annotations\n"
 COPIED_INTO_GAMES = {"failover/sidecar/clients/failover_client.py"}
 """This file must run on Python 3.9."""

@@ -43,7 +43,7 @@ from tests.support.world import Air, World, in_virtual_time
 
 async def open_member():
     async with trio.open_nursery() as nursery:
-        player = await World(nursery, Air()).open(found=True)
+        player = await World(nursery, Air()).open(create=True)
         await player.close()
 
 def test_real_FOLDER():

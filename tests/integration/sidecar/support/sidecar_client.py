@@ -110,7 +110,7 @@ class VirtualSidecar:
 async def sidecars(world: World, nursery: trio.Nursery, size: int, **options: Any) -> list[VirtualSidecar]:
     """Start a cluster of `size` sidecars with no games connected. The first sidecar is the host."""
     found = [VirtualSidecar(nursery) for _ in range(size)]
-    await found[0].open(world, found=True, name="ann", **options)
+    await found[0].open(world, create=True, name="ann", **options)
     await until(lambda: found[0].player.member.is_host)
     for each, name in zip(found[1:], ("ben", "cleo"), strict=False):
         await each.open(world, ticket=await found[0].player.member.invite(), name=name, **options)

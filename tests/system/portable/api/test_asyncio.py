@@ -16,7 +16,7 @@ async def serves(host):
 
 def test_an_asyncio_program_can_await_a_request():
     async def play():
-        async with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as member:
+        async with failover.start_member(Ledger(), create=True, bind="127.0.0.1") as member:
             return await member.request(b"e2e4")
 
     assert asyncio.run(play()) == b"0"
@@ -24,7 +24,7 @@ def test_an_asyncio_program_can_await_a_request():
 
 def test_open_member_under_asyncio_raises_and_suggests_start_member():
     async def play():
-        async with failover.open_member(Ledger(), found=True):
+        async with failover.open_member(Ledger(), create=True):
             pass
 
     with pytest.raises(failover.UsageError, match="start_member"):
@@ -47,7 +47,7 @@ def test_a_server_function_can_use_the_asyncio_loop_during_shutdown():
                 with trio.CancelScope(shield=True):
                     await trio.to_thread.run_sync(asyncio.run_coroutine_threadsafe(log_out(), loop).result)
 
-        async with failover.start_member(Ledger(), found=True, bind="127.0.0.1", serve=serve) as member:
+        async with failover.start_member(Ledger(), create=True, bind="127.0.0.1", serve=serve) as member:
             await member.request(b"e2e4")
 
     asyncio.run(play())

@@ -48,7 +48,7 @@ async def test_members_over_tcp_commit_fail_over_and_send_no_plaintext(tcp, over
         for name in ("anna", "benjamin", "christabel"):
             transport = await stack.enter_async_context(tcp.open_tcp("127.0.0.1"))
             opening = failover.open_member(
-                Ledger(), found=ticket is None, ticket=ticket, transport=transport, name=name
+                Ledger(), create=ticket is None, ticket=ticket, transport=transport, name=name
             )
             members.append(await stack.enter_async_context(opening))
             transports.append(transport)

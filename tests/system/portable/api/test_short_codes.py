@@ -16,8 +16,8 @@ from tests.support.world import Ledger
 
 async def test_a_listed_game_over_real_sockets():
     async with (
-        failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="Ada") as ada,
-        failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="another game") as other,
+        failover.open_member(Ledger(), create=True, bind="127.0.0.1", name="Ada") as ada,
+        failover.open_member(Ledger(), create=True, bind="127.0.0.1", name="another game") as other,
     ):
         code = await ada.short_code(listed="Ada · 1 of 2 seats")
         await other.short_code()
@@ -33,7 +33,7 @@ async def test_a_listed_game_over_real_sockets():
 
 
 def test_a_listed_game_works_with_start_member():
-    with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
+    with failover.start_member(Ledger(), create=True, bind="127.0.0.1") as ada:
         code = ada.short_code(listed="Ada").result(DEADLINE_S)
         ada.relist("Ada, alone").result(DEADLINE_S)
         list_games = partial(trio.run, partial(failover.listed_games, within_s=0.3))
@@ -45,8 +45,8 @@ def test_a_listed_game_works_with_start_member():
 
 async def test_a_short_code_works_over_real_sockets_on_one_computer():
     async with (
-        failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="Ada") as ada,
-        failover.open_member(Ledger(), found=True, bind="127.0.0.1", name="another game") as other,
+        failover.open_member(Ledger(), create=True, bind="127.0.0.1", name="Ada") as ada,
+        failover.open_member(Ledger(), create=True, bind="127.0.0.1", name="another game") as other,
     ):
         await other.short_code()
         code = await ada.short_code()
@@ -56,7 +56,7 @@ async def test_a_short_code_works_over_real_sockets_on_one_computer():
 
 
 def test_a_short_code_works_with_start_member():
-    with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as ada:
+    with failover.start_member(Ledger(), create=True, bind="127.0.0.1") as ada:
         code = ada.short_code().result(DEADLINE_S)
         with failover.start_member(Ledger(), ticket=code, bind="127.0.0.1") as bob:
             assert len(bob.status().result(DEADLINE_S).members) == 2
@@ -68,6 +68,6 @@ async def test_an_occupied_discovery_port_raises_an_error_that_names_it(monkeypa
         other.bind(("", 0))
         port = other.getsockname()[1]
         monkeypatch.setattr(lan_sockets, "DISCOVERY_PORT", port)  # concurrent tests use the real port
-        async with failover.open_member(Ledger(), found=True, bind="127.0.0.1") as ada:
+        async with failover.open_member(Ledger(), create=True, bind="127.0.0.1") as ada:
             with pytest.raises(failover.PortInUse, match=str(port)):
                 await ada.short_code()

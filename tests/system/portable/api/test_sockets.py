@@ -15,7 +15,7 @@ from tests.support.world import Ledger
 async def test_members_on_loopback_with_sqlite_commit_hand_over_and_resume(tmp_path):
     async with (
         failover.open_member(
-            Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED
+            Ledger(), create=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED
         ) as first,
         trio.open_nursery() as nursery,
     ):
@@ -50,7 +50,7 @@ async def test_members_on_loopback_with_sqlite_commit_hand_over_and_resume(tmp_p
 
 async def test_a_restarted_member_picks_a_new_port_if_its_old_one_is_in_use(tmp_path):
     storage = tmp_path / "one.db"
-    async with failover.open_member(Ledger(), found=True, storage=storage, bind="127.0.0.1") as member:
+    async with failover.open_member(Ledger(), create=True, storage=storage, bind="127.0.0.1") as member:
         port = member.address.port
     taken = failover.UdpTransport("127.0.0.1", port)
     try:
@@ -64,7 +64,7 @@ async def test_a_restarted_member_picks_a_new_port_if_its_old_one_is_in_use(tmp_
 @pytest.mark.skipif(not socket.has_dualstack_ipv6(), reason="needs IPv6")
 @pytest.mark.parametrize(("founder", "joiner"), [("::1", "::1"), ("::", "127.0.0.1"), ("127.0.0.1", "::")])
 async def test_members_connect_over_ipv6_and_ipv4(founder, joiner):
-    async with failover.open_member(Ledger(), found=True, bind=founder) as first:
+    async with failover.open_member(Ledger(), create=True, bind=founder) as first:
         await until(lambda: first.is_host)
         ticket = await first.invite()
         async with failover.open_member(Ledger(), ticket=ticket, bind=joiner) as second:
@@ -91,7 +91,7 @@ async def test_a_member_measures_fitness_on_the_real_system():
         def digest(self):
             return b""
 
-    async with failover.open_member(Nothing(), found=True, bind="127.0.0.1") as member:
+    async with failover.open_member(Nothing(), create=True, bind="127.0.0.1") as member:
         await until(lambda: member.status().members and member.status().members[0].hint > 0)
 
 
@@ -103,7 +103,7 @@ def datagrams(path):
 async def test_environment_variables_enable_the_capture_and_the_key_log(tmp_path, monkeypatch):
     monkeypatch.setenv("FAILOVER_CAPTURE", str(tmp_path / "c.pcap"))
     monkeypatch.setenv("FAILOVER_KEY_LOG", str(tmp_path / "k.txt"))
-    async with failover.open_member(Ledger(), found=True, transport=failover.UdpTransport("127.0.0.1")):
+    async with failover.open_member(Ledger(), create=True, transport=failover.UdpTransport("127.0.0.1")):
         pass
     assert datagrams(tmp_path / "c.pcap") == []
     assert (tmp_path / "k.txt").exists()
@@ -111,6 +111,6 @@ async def test_environment_variables_enable_the_capture_and_the_key_log(tmp_path
 
 async def test_status_counts_the_errors_of_a_real_socket(monkeypatch):
     transport = failover.UdpTransport("127.0.0.1")
-    async with failover.open_member(Ledger(), found=True, transport=transport) as member:
+    async with failover.open_member(Ledger(), create=True, transport=transport) as member:
         transport.send(b"x" * 100_000, transport.address)
         assert member.status().dropped == {"socket: send EMSGSIZE": 1}

@@ -19,7 +19,7 @@ from tests.support.world import Ledger
 def test_a_synchronous_program_creates_joins_commits_and_resumes(tmp_path):
     woken = threading.Event()
     with failover.start_member(
-        Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED, wake=woken.set
+        Ledger(), create=True, storage=tmp_path / "one.db", bind="127.0.0.1", settings=RELAXED, wake=woken.set
     ) as first:
         wait_for(lambda: first.is_host)
         assert woken.is_set()
@@ -46,7 +46,7 @@ def test_a_synchronous_program_creates_joins_commits_and_resumes(tmp_path):
 
 
 def test_an_idempotency_key_survives_a_restart(tmp_path):
-    with failover.start_member(Ledger(), found=True, storage=tmp_path / "one.db", bind="127.0.0.1") as member:
+    with failover.start_member(Ledger(), create=True, storage=tmp_path / "one.db", bind="127.0.0.1") as member:
         key = member.new_key()
         assert member.request(b"once", key=key).result(DEADLINE_S) == b"0"
     with failover.start_member(Ledger(), storage=tmp_path / "one.db", bind="127.0.0.1") as again:
@@ -61,13 +61,15 @@ def test_a_member_that_cannot_open_raises_in_the_callers_thread(tmp_path):
     with pytest.raises(failover.StorageMissing):
         failover.start_member(Ledger(), storage=tmp_path / "new.db", bind="127.0.0.1")
     with pytest.raises(failover.BadAddress):
-        failover.start_member(Ledger(), found=True, bind="256.0.0.1")
+        failover.start_member(Ledger(), create=True, bind="256.0.0.1")
     with pytest.raises(TypeError):
-        failover.start_member(Ledger(), found=True, prot=7)
+        failover.start_member(Ledger(), create=True, prot=7)
 
 
 def test_closing_before_starting_returns_and_makes_start_raise_closed(tmp_path):
-    member = failover.MemberThread(Ledger(), {"found": True, "bind": "127.0.0.1", "storage": tmp_path / "game.db"})
+    member = failover.MemberThread(
+        Ledger(), {"create": True, "bind": "127.0.0.1", "storage": tmp_path / "game.db"}
+    )
     thread = threading.Thread(target=member.close, daemon=True)
     thread.start()
     thread.join(30)
@@ -78,7 +80,7 @@ def test_closing_before_starting_returns_and_makes_start_raise_closed(tmp_path):
 
 
 def test_a_hand_over_between_threads():
-    with failover.start_member(Ledger(), found=True, bind="127.0.0.1", settings=RELAXED) as first:
+    with failover.start_member(Ledger(), create=True, bind="127.0.0.1", settings=RELAXED) as first:
         wait_for(lambda: first.is_host)
         ticket = first.invite().result(DEADLINE_S)
         with failover.start_member(Ledger(), ticket=ticket, bind="127.0.0.1", settings=RELAXED) as second:
@@ -91,7 +93,7 @@ def test_a_hand_over_between_threads():
 
 
 def test_calls_after_close_raise_closed():
-    member = failover.start_member(Ledger(), found=True, bind="127.0.0.1")
+    member = failover.start_member(Ledger(), create=True, bind="127.0.0.1")
     wait_for(lambda: member.is_host)
     member.close()
     member.close()
@@ -107,7 +109,7 @@ def test_a_call_in_flight_raises_outcome_unknown_when_the_member_closes():
         async for _ in host.requests():
             received.set()
 
-    first = failover.start_member(Ledger(), found=True, bind="127.0.0.1", serve=ignore)
+    first = failover.start_member(Ledger(), create=True, bind="127.0.0.1", serve=ignore)
     wait_for(lambda: first.is_host)
     future: Future[bytes] = first.request(b"never answered")
     assert received.wait(DEADLINE_S)
@@ -124,7 +126,7 @@ def test_an_async_function_runs_in_the_members_thread():
     async def wait(member: failover.Member) -> None:
         await trio.sleep_forever()
 
-    with failover.start_member(Ledger(), found=True, bind="127.0.0.1") as member:
+    with failover.start_member(Ledger(), create=True, bind="127.0.0.1") as member:
         assert member.run(ask).result(DEADLINE_S) == b"0"
         with pytest.raises(ZeroDivisionError):
             member.run(lambda member: fail()).result(DEADLINE_S)
@@ -141,7 +143,7 @@ async def fail() -> None:
 
 
 async def test_check_open_raises_once_the_member_is_closed():
-    async with failover.open_member(Ledger(), found=True, bind="127.0.0.1") as member:
+    async with failover.open_member(Ledger(), create=True, bind="127.0.0.1") as member:
         member.check_open()
     with pytest.raises(failover.Closed):
         member.check_open()
@@ -216,7 +218,7 @@ ASKS = failover.Settings(confirm_identity=True, confirm_within_s=20.0)
 
 def test_a_program_with_its_own_loop_can_admit_a_joiner():
     options = {"bind": "127.0.0.1", "settings": ASKS}
-    with failover.start_member(new_replica()[1], found=True, **options) as host:
+    with failover.start_member(new_replica()[1], create=True, **options) as host:
         ticket = host.invite().result(DEADLINE_S)
         assert len(host.invites()) == 1
 

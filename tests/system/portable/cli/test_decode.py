@@ -83,7 +83,7 @@ async def test_a_tcpdump_capture_and_a_key_log_reveal_the_members_messages(tmp_p
         try:
             settings = failover.Settings(net=failover.NetSettings(key_log=str(log)))
             async with (
-                failover.open_member(Counting(), found=True, transport=transport, settings=settings) as one,
+                failover.open_member(Counting(), create=True, transport=transport, settings=settings) as one,
                 failover.open_member(Counting(), ticket=await one.invite(), bind="127.0.0.1") as two,
             ):
                 with trio.fail_after(DEADLINE_S):

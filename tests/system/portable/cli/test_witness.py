@@ -53,7 +53,7 @@ class Games:
         return member
 
     async def _live(self, options: dict[str, Any], task_status: Any) -> None:
-        async with failover.open_member(Nothing(), found=True, bind=HERE, name="ada", **options) as member:
+        async with failover.open_member(Nothing(), create=True, bind=HERE, name="ada", **options) as member:
             task_status.started(member)
             await trio.sleep_forever()
 
@@ -222,7 +222,7 @@ async def test_unusable_ticket_files_are_set_aside_and_no_secret_is_logged(games
 async def test_an_unreachable_game_is_retried_until_it_is_online(games, tmp_path, monkeypatch):
     monkeypatch.setattr("failover.node.bootstrap.join_client.UNREACHABLE_AFTER_S", 0.2)
     monkeypatch.setattr("failover.cli.witness_game.RETRY_FIRST_S", 0.05)
-    async with failover.open_member(Nothing(), found=True, bind=HERE, storage=tmp_path / "ada.db") as ada:
+    async with failover.open_member(Nothing(), create=True, bind=HERE, storage=tmp_path / "ada.db") as ada:
         await until(lambda: ada.is_host)
         ticket = await ada.invite()
     async with serving(tmp_path / "witness", ticket) as it:

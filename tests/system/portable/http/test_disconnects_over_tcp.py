@@ -17,7 +17,7 @@ from tests.support.waiting import until
 
 async def test_a_message_skips_a_disconnected_consumer_and_reaches_a_half_closed_one(nursery):
     settings = failover.Settings(lan_discovery=False)
-    async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1", settings=settings) as member:
+    async with failover.open_member(ServiceMachine(), create=True, bind="127.0.0.1", settings=settings) as member:
         with open_log() as logs:
             served = AppState(member, logs)
             door = ConnectionLimiter(api_site(Router(served, Auth("127.0.0.1", None)).respond))

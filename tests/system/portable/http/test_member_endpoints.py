@@ -9,7 +9,7 @@ from tests.support.http_client import WITH_TOKEN, Client
 
 
 async def test_serve_http_reports_its_url_and_raises_if_it_cannot_listen(nursery):
-    async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1") as member:
+    async with failover.open_member(ServiceMachine(), create=True, bind="127.0.0.1") as member:
         url = await nursery.start(lambda task_status: serve_http(member, port=0, task_status=task_status))
         port = int(url.rpartition(":")[2])
         async with await trio.open_tcp_stream("127.0.0.1", port) as stream:

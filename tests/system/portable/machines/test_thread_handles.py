@@ -10,7 +10,7 @@ from tests.support.waiting import DEADLINE_S
 
 
 def test_a_synchronous_program_reads_writes_watches_and_resumes_a_dictionary(tmp_path):
-    with start_dictionary(storage=tmp_path / "one.db", found=True, bind="127.0.0.1") as first:
+    with start_dictionary(storage=tmp_path / "one.db", create=True, bind="127.0.0.1") as first:
         first.set("a", 1).result(DEADLINE_S)
         assert first["a"] == 1
         ticket = first.member.invite().result(DEADLINE_S)
@@ -38,7 +38,7 @@ def test_a_synchronous_program_reads_writes_watches_and_resumes_a_dictionary(tmp
 
 
 def test_a_synchronous_program_puts_gets_and_acknowledges_queue_items(tmp_path):
-    with start_queue(storage=tmp_path / "one.db", found=True, bind="127.0.0.1", hold_s=600) as first:
+    with start_queue(storage=tmp_path / "one.db", create=True, bind="127.0.0.1", hold_s=600) as first:
         ticket = first.member.invite().result(DEADLINE_S)
         with start_queue(ticket=ticket, bind="127.0.0.1", hold_s=600) as second:
             waiting = second.get("jobs")
@@ -60,5 +60,8 @@ def test_a_synchronous_program_puts_gets_and_acknowledges_queue_items(tmp_path):
 
 
 def test_start_queue_raises_for_invalid_options():
-    with pytest.raises(failover.UsageError, match="hold_s"), start_queue(found=True, bind="127.0.0.1", hold_s=0.1):
+    with (
+        pytest.raises(failover.UsageError, match="hold_s"),
+        start_queue(create=True, bind="127.0.0.1", hold_s=0.1),
+    ):
         pytest.fail("it opened")

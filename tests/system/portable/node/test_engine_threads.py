@@ -87,7 +87,7 @@ class Stalling(Tally):
 
 def start_cluster(stack, machines, settings=SETTINGS, storages=(None, None, None)):
     options = {"bind": "127.0.0.1", "settings": settings}
-    first = stack(failover.start_member(machines[0], found=True, storage=storages[0], **options))
+    first = stack(failover.start_member(machines[0], create=True, storage=storages[0], **options))
     ticket = first.invite(uses=2).result(DEADLINE_S)
     members = [first] + [
         stack(failover.start_member(machine, ticket=ticket, storage=storage, **options))

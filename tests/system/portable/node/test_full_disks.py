@@ -60,7 +60,7 @@ def sent_by(monkeypatch: pytest.MonkeyPatch) -> list[tuple[object, object]]:
 
 async def test_a_full_disk_is_reported_blocks_commits_and_recovers(sent_by: list[tuple[object, object]]) -> None:
     disk = FillingDisk()
-    async with member(found=True) as host, member(ticket=await host.invite(), storage=disk) as other:
+    async with member(create=True) as host, member(ticket=await host.invite(), storage=disk) as other:
         await voters(2, host, other)
         await host.request(b"before")
         await other.read_barrier()
@@ -89,7 +89,7 @@ async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue
 ) -> None:
     disk = FillingDisk()
     async with (
-        member(found=True, name="first") as host,
+        member(create=True, name="first") as host,
         member(ticket=await host.invite(), name="second") as second,
         member(ticket=await host.invite(), storage=disk, name="full") as other,
     ):
@@ -114,7 +114,7 @@ async def test_a_member_with_a_full_disk_grants_no_votes_and_the_others_continue
 @pytest.mark.long
 async def test_a_host_with_a_full_disk_steps_down_or_waits_for_space_if_it_is_alone() -> None:
     disk = FillingDisk()
-    async with member(found=True, storage=disk) as host:
+    async with member(create=True, storage=disk) as host:
         await until(lambda: host.is_host)
         await host.request(b"alone")
         disk.is_full = True

@@ -84,7 +84,7 @@ async def test_all_library_code_is_protected_from_keyboard_interrupts(tmp_path, 
         return failover.open_member(Ledger(), storage=tmp_path / name, bind="127.0.0.1", serve=serve, **options)
 
     with watched() as broken:
-        async with member("1", found=True) as one:
+        async with member("1", create=True) as one:
             await play(one)
             ticket = await one.invite(uses=2)
             async with member("2", ticket=ticket) as two, member("3", ticket=ticket) as three:
@@ -142,7 +142,7 @@ import trio, failover
 from tests.support.tally import Tally
 
 async def main():
-    async with failover.open_member(Tally(), found=True, bind="127.0.0.1") as member{nursery}:
+    async with failover.open_member(Tally(), create=True, bind="127.0.0.1") as member{nursery}:
         try:
             await member.request(b"a")
             print("open", flush=True)
@@ -195,7 +195,7 @@ async def test_an_interrupt_in_a_task_of_the_server_function_still_hands_over(re
 
         async def first(task_status: trio.TaskStatus[str]) -> None:
             with pytest.raises(BaseExceptionGroup) as raised:
-                async with failover.open_member(Ledger(), found=True, bind="127.0.0.1", serve=interrupted) as one:
+                async with failover.open_member(Ledger(), create=True, bind="127.0.0.1", serve=interrupted) as one:
                     task_status.started(await one.invite())
                     await trio.sleep_forever()
             assert raised.group_contains(KeyboardInterrupt)

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.virtual_time
 
 async def test_the_join_error_explains_that_there_is_no_host(monkeypatch: pytest.MonkeyPatch) -> None:
     async with (
-        member(found=True) as founder,
+        member(create=True) as founder,
         member(ticket=await founder.invite()) as other,
     ):
         await voters(2, founder, other)
@@ -38,12 +38,12 @@ async def test_the_join_error_explains_that_there_is_no_host(monkeypatch: pytest
 @pytest.mark.parametrize("name", ["", "n" * 65, "\N{SNOWMAN}" * 22, "\ud800"])
 async def test_an_invalid_name_raises_usage_error(name: str) -> None:
     with pytest.raises(failover.UsageError, match="name must be a string"):
-        async with member(found=True, name=name):
+        async with member(create=True, name=name):
             pass
 
 
 def a_ticket_that_leads_nowhere() -> str:
-    with failover.start_member(Tally(), found=True, bind="127.0.0.1") as founder:
+    with failover.start_member(Tally(), create=True, bind="127.0.0.1") as founder:
         return founder.invite().result(DEADLINE_S)
 
 
@@ -71,7 +71,7 @@ def test_start_member_propagates_errors_from_opening() -> None:
 
 
 def test_calls_after_close_raise_closed() -> None:
-    with failover.start_member(Tally(), found=True, bind="127.0.0.1") as alone:
+    with failover.start_member(Tally(), create=True, bind="127.0.0.1") as alone:
         assert alone.request(b"a").result(DEADLINE_S) == b"1"
         waiting = alone.request(b"b")
         waiting.cancel()

@@ -114,7 +114,7 @@ def test_accurate_timers_are_enabled_while_a_member_is_open(monkeypatch: pytest.
             seen.append("ended")
 
     monkeypatch.setattr(node, "punctual_timers", noted)
-    with failover.start_member(Tally(), found=True, bind="127.0.0.1"):
+    with failover.start_member(Tally(), create=True, bind="127.0.0.1"):
         assert seen == ["begun"]
     assert seen == ["begun", "ended"]
 

@@ -26,7 +26,7 @@ def open_member(**options):
 @asynccontextmanager
 async def host_with_guest():
     """Yield a host, and keep a second member open, which is a learner."""
-    async with open_member(found=True) as host, open_member(ticket=await host.invite()):
+    async with open_member(create=True) as host, open_member(ticket=await host.invite()):
         yield host
 
 
@@ -45,7 +45,7 @@ def started(monkeypatch):
 
 
 async def test_a_lone_player_has_no_watchdog(started):
-    async with open_member(found=True) as member:
+    async with open_member(create=True) as member:
         await member.request(b"key=value")
         await trio.sleep(0.05)
     assert started == []
@@ -97,7 +97,7 @@ async def test_a_member_waits_for_a_port_that_is_about_to_be_freed(monkeypatch):
         await sleep(seconds)
 
     monkeypatch.setattr(trio, "sleep", free_port_and_sleep)
-    async with open_member(found=True, port=holder.address.port) as member:
+    async with open_member(create=True, port=holder.address.port) as member:
         assert member.address == holder.address
 
 

@@ -16,7 +16,7 @@ async def connect(url):
 
 async def test_the_monitor_proxies_requests_to_its_members(nursery):
     started = []
-    async with failover.open_member(ServiceMachine(), found=True, bind="127.0.0.1") as member:
+    async with failover.open_member(ServiceMachine(), create=True, bind="127.0.0.1") as member:
         url = await nursery.start(partial(serve_http, member, port=0, token=TOKEN))
         (closed,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
         unreachable = f"http://127.0.0.1:{closed.socket.getsockname()[1]}"

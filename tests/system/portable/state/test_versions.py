@@ -12,7 +12,7 @@ from tests.unit.state.support.versioned_tally import Rules
 
 async def test_an_older_program_leaves_a_newer_storage_file_unchanged(tmp_path: Path) -> None:
     path = tmp_path / "game.db"
-    async with member(Rules(1, 2), storage=path, found=True) as founder:
+    async with member(Rules(1, 2), storage=path, create=True) as founder:
         await founder.request(b"x")
     before = path.read_bytes()
     with pytest.raises(WrongVersion, match="uses rules version 2, but this program supports version 1"):

@@ -149,17 +149,9 @@ def _pages(folder: Path) -> Iterator[Browser]:
 
 
 @contextmanager
-def street(
-    folder: Path, languages: dict[str, str], *, renames: dict[str, str] | None = None
-) -> Iterator[Callable[..., Player]]:
-    """Yield a function that starts a player by name. All players are killed at the end of the block.
-
-    `renames` replaces text in the games' source code, but not in the client libraries.
-    """
+def street(folder: Path, languages: dict[str, str]) -> Iterator[Callable[..., Player]]:
+    """Yield a function that starts a player by name. All players are killed at the end of the block."""
     shutil.copytree(GAMES, folder, dirs_exist_ok=True)
-    for source in folder.rglob("[Ss]treet.*"):
-        for name, replacement in (renames or {}).items():
-            source.write_bytes(source.read_bytes().replace(name.encode(), replacement.encode()))
     for place in (folder, folder / "godot3", folder / "godot4"):
         shutil.copytree(CLIENTS, place, dirs_exist_ok=True)
     if "csharp" in languages.values():

@@ -102,7 +102,7 @@ class Torture:
     def _open(self) -> None:
         """Create the cluster on the first seat, and join the other seats to it."""
         founder, *others = self._seats
-        self._start(founder, found=True)
+        self._start(founder, create=True)
         founder.wait_until_open()
         self._until(lambda: founder.ask("status")["is_host"], "the first member is not the host", DEADLINE_S)
         ticket = founder.ask("invite", uses=len(others))["ticket"]

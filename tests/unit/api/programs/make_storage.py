@@ -24,7 +24,7 @@ async def write(path: str) -> None:
     timing = replace(failover.Timing(), snapshot_entries=100, kept_entries=5)
     storage = failover.SqliteStorage(path, machine=lambda: None)  # not tied to this computer
     async with open_dictionary(
-        storage=storage, found=True, name="Ada", settings=failover.Settings(timing=timing), bind="127.0.0.1"
+        storage=storage, create=True, name="Ada", settings=failover.Settings(timing=timing), bind="127.0.0.1"
     ) as board:
         for turn in range(ROUNDS):
             for key in range(KEYS):

@@ -1,28 +1,23 @@
-"""Describes the public API: exported names with their parameters, and commands with their options.
+"""Describes the documented API: names with their members and parameters, and commands with their options.
 
-`python -m tests.unit.api.programs.public_api` prints the description as JSON. `data/` has one per release.
+`python -m tests.unit.api.programs.public_api` prints the description as JSON. `data/` has that of the previous
+release.
 """
 
 import importlib
 import inspect
 import json
+import os
 import sys
-from dataclasses import fields, is_dataclass
 from enum import Enum
 from typing import Any
 
 import click
+import griffe
+import pyglet
 
-PACKAGES = (
-    "failover",
-    "failover.hosting",
-    "failover.machines",
-    "failover.rooms",
-    "failover.service",
-    "failover.testing",
-    "failover.ui",
-    "failover.ui.terminal",
-)
+from tests.tools.api_reference import PAGES, Reference, documented_members
+
 COMMANDS = {"failover": "failover.cli.main", "demo-game": "demo_game.cli"}
 
 GIVEN = {"Hosting", "Member", "Room", "ServerHost"}
@@ -44,16 +39,12 @@ def arguments(function: Any) -> str | None:
     )
 
 
-def described(value: Any) -> Any:
-    """Describe an exported value: a function by its parameters, a class by its constructor and public
-    attributes.
-    """
+def described(value: Any, documented: griffe.Object) -> Any:
+    """Describe a function by its parameters, and a class by its constructor and its documented members."""
     if not inspect.isclass(value):
         return arguments(value) if callable(value) else None
-    names = {name for base in value.__mro__ for name in vars(base) if base is not object and name[0] != "_"}
-    if is_dataclass(value):
-        names |= {field.name for field in fields(value)}
-    members = {name: getattr(value, name, None) for name in sorted(names)}
+    # A field that only instances have is not an attribute of the class.
+    members = {each.name: getattr(value, each.name, None) for each in documented_members(documented)}
     return {
         # The signature of an enum class comes from the standard library, and differs between Python versions.
         "": None if value.__name__ in GIVEN or issubclass(value, Enum) else arguments(value),
@@ -62,24 +53,27 @@ def described(value: Any) -> Any:
 
 
 def options(command: click.Command) -> Any:
-    """Return the options of a command and of its subcommands."""
-    taken = sorted(name for each in command.params for name in (*each.opts, *each.secondary_opts))
+    """Return the options of a command and of its subcommands, except those that `--help` hides."""
+    shown = [each for each in command.params if not getattr(each, "hidden", False)]
+    taken = sorted(name for each in shown for name in (*each.opts, *each.secondary_opts))
     if not isinstance(command, click.Group):
         return taken
     context = click.Context(command)
     below = {name: command.get_command(context, name) for name in command.list_commands(context)}
-    return {"": taken} | {name: options(each) for name, each in below.items() if each is not None}
+    return {"": taken} | {name: options(each) for name, each in below.items() if each and not each.hidden}
 
 
 def public_api() -> dict[str, Any]:
-    """Return the description of the whole public API, using only JSON types."""
-    packages = {name: importlib.import_module(name) for name in PACKAGES}
-    names = {
-        name: {each: described(getattr(p, each)) for each in sorted(p.__all__)} for name, p in packages.items()
-    }
+    """Return the description of everything in the API reference and in the commands' help."""
+    os.environ["PYGAME_HIDE_SUPPORT_PROMPT"] = "1"  # pygame would print a greeting before the JSON
+    pyglet.options.shadow_window = False  # lets `failover.ui.pyglet` be imported without a display
+    names: dict[str, dict[str, Any]] = {}
+    for page, items in Reference().items.items():
+        package = importlib.import_module(PAGES[page].package)
+        for name, documented in items.items():
+            names.setdefault(package.__name__, {})[name] = described(getattr(package, name), documented)
     commands = {name: options(importlib.import_module(module).main) for name, module in COMMANDS.items()}
-    found: dict[str, Any] = json.loads(json.dumps({"names": names, "commands": commands}))
-    return found
+    return {"names": names, "commands": commands}
 
 
 if __name__ == "__main__":

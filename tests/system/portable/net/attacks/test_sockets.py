@@ -92,7 +92,7 @@ async def test_empty_datagrams_do_not_starve_the_loop():
     """Related bug: CVE-2026-11352."""
     spring = Spring()
     with trio.fail_after(DEADLINE_S):
-        async with failover.open_member(Machine(), found=True, transport=spring) as member:
+        async with failover.open_member(Machine(), create=True, transport=spring) as member:
             for number in range(20):
                 assert await member.request(b"move") == b"%d" % (number + 1)
             assert spring.taken > 64

@@ -114,7 +114,7 @@ def sees_all(member: failover.Member) -> bool:
 @pytest.mark.long
 async def test_two_members_that_both_moved_find_each_other(tmp_path: Path) -> None:
     files, ports = [tmp_path / name for name in ("ada.db", "bob.db")], []
-    async with failover.open_member(Tally(), storage=files[0], found=True, bind="127.0.0.1", name="Ada") as ada:
+    async with failover.open_member(Tally(), storage=files[0], create=True, bind="127.0.0.1", name="Ada") as ada:
         ticket = await ada.invite()
         async with failover.open_member(Tally(), storage=files[1], ticket=ticket, bind="127.0.0.1") as bob:
             ports += [ada.address.port, bob.address.port]
