@@ -42,137 +42,98 @@ messages.py form a layer between state/ and node/. tests/unit/repository/test_pa
 To follow a request through the layers, read docs/internals/architecture.md.
 """
 
-import sys as _sys
-import typing as _typing
+from failover.util.lazy_imports import defer_imports as _defer_imports
 
-from failover.errors import (
-    ApplyFailed,
-    BadAddress,
-    BadSettings,
-    BadTicket,
-    Closed,
-    FailoverError,
-    FoundedElsewhere,
-    LossNotAccepted,
-    MachineFailed,
-    MalformedBytes,
-    NotAdmitted,
-    NotHost,
-    OutcomeUnknown,
-    Overloaded,
-    PortInUse,
-    Refused,
-    StorageCopied,
-    StorageCorrupt,
-    StorageFailed,
-    StorageInUse,
-    StorageMissing,
-    Superseded,
-    Unreachable,
-    UsageError,
-    WrongVersion,
-)
-from failover.events import (
-    BecomeHost,
-    Event,
-    EventsDropped,
-    GenerationBegan,
-    GenerationMet,
-    HostChanged,
-    JoinRequested,
-    MemberConnected,
-    MemberDisconnected,
-    MemberJoined,
-    MemberLeft,
-    QuorumLost,
-    QuorumRegained,
-    Rejoined,
-    StateDiverged,
-    StopHost,
-    Stopped,
-    VersionRaised,
-)
-from failover.ids import ClusterId, Epoch, Generation, LogEnd, LogIndex, MemberId, Term, fingerprint
-from failover.member import Member, open_member
-from failover.net.addresses import Address
-from failover.net.named_transport import NamedTransport
-from failover.net.peer.link_status import LinkStatus
-from failover.net.relay.names import check_relay
-from failover.net.settings import Faults, FaultSettings, NetSettings
-from failover.net.sockets import Transport, UdpTransport
-from failover.node.discovery.relay_link import RelayStatus
-from failover.node.discovery.shared_codes import Invitation
-from failover.node.discovery.short_codes import listed_games, ticket_by_code
-from failover.node.hosting.host import Host
-from failover.node.hosting.server_runner import ServeHung, ServeReturned
-from failover.node.hosting.watchdog_command import freeze_support
-from failover.node.membership.presence import MemberPresence
-from failover.node.recovery.forks.generations import Loss
-from failover.node.recovery.forks.reopening import run_member
-from failover.node.recovery.interruption import Interruption, Outage
-from failover.node.recovery.pauses.outage_watch import OutageWatch
-from failover.node.recovery.prompt import Choice, Prompt
-from failover.node.requests.host_session import Request
-from failover.node.requests.unreliable import Unreliable
-from failover.node.runtime.surroundings import Surroundings
-from failover.raft.timing import Timing
-from failover.settings import Settings
-from failover.state.chance import DeterministicRandom
-from failover.state.cluster_info import Invite
-from failover.state.state_machine import Context, StateMachine
-from failover.storage.contract import Storage
-from failover.storage.memory import MemoryStorage
+if not _defer_imports(globals()):
+    from failover.errors import (
+        ApplyFailed,
+        BadAddress,
+        BadSettings,
+        BadTicket,
+        Closed,
+        FailoverError,
+        FoundedElsewhere,
+        LossNotAccepted,
+        MachineFailed,
+        MalformedBytes,
+        NotAdmitted,
+        NotHost,
+        OutcomeUnknown,
+        Overloaded,
+        PortInUse,
+        Refused,
+        StorageCopied,
+        StorageCorrupt,
+        StorageFailed,
+        StorageInUse,
+        StorageMissing,
+        Superseded,
+        Unreachable,
+        UsageError,
+        WrongVersion,
+    )
+    from failover.events import (
+        BecomeHost,
+        Event,
+        EventsDropped,
+        GenerationBegan,
+        GenerationMet,
+        HostChanged,
+        JoinRequested,
+        MemberConnected,
+        MemberDisconnected,
+        MemberJoined,
+        MemberLeft,
+        QuorumLost,
+        QuorumRegained,
+        Rejoined,
+        StateDiverged,
+        StopHost,
+        Stopped,
+        VersionRaised,
+    )
+    from failover.ids import ClusterId, Epoch, Generation, LogEnd, LogIndex, MemberId, Term, fingerprint
+    from failover.member import Member, open_member
+    from failover.member_thread import MemberThread, start_member
+    from failover.net.addresses import Address
+    from failover.net.lan.short_code_list import ListedGame
+    from failover.net.named_transport import NamedTransport
+    from failover.net.peer.link_status import LinkStatus
+    from failover.net.relay.names import check_relay
+    from failover.net.settings import Faults, FaultSettings, NetSettings
+    from failover.net.sockets import Transport, UdpTransport
+    from failover.node.bootstrap.group import Group
+    from failover.node.discovery.relay_link import RelayStatus
+    from failover.node.discovery.shared_codes import Invitation
+    from failover.node.discovery.short_codes import listed_games, ticket_by_code
+    from failover.node.hosting.host import Host
+    from failover.node.hosting.server_runner import ServeHung, ServeReturned
+    from failover.node.hosting.watchdog_command import freeze_support
+    from failover.node.membership.presence import MemberPresence
+    from failover.node.recovery.backups import restore_backup
+    from failover.node.recovery.forks.generations import Loss
+    from failover.node.recovery.forks.reopening import run_member
+    from failover.node.recovery.interruption import Interruption, Outage
+    from failover.node.recovery.pauses.outage_watch import OutageWatch
+    from failover.node.recovery.prompt import Choice, Prompt
+    from failover.node.requests.host_session import Request
+    from failover.node.requests.unreliable import Unreliable
+    from failover.node.runtime.surroundings import Surroundings
+    from failover.node.status import MemberStatus, Status
+    from failover.raft.timing import Timing
+    from failover.settings import Settings
+    from failover.state.chance import DeterministicRandom
+    from failover.state.cluster_info import Invite
+    from failover.state.state_machine import Context, StateMachine
+    from failover.storage.contract import Storage
+    from failover.storage.memory import MemoryStorage
+    from failover.storage.sqlite import SqliteStorage
+    from failover.witness import Witness, open_witness
 
-if _typing.TYPE_CHECKING:
+    # isort: split
     # These two are not in `__all__`, because `from failover import *` would overwrite a program's own `rooms`.
     from failover import hosting as hosting
     from failover import rooms as rooms
-    from failover.member_thread import MemberThread, start_member
-    from failover.net.lan.short_code_list import ListedGame
-    from failover.node.bootstrap.group import Group
-    from failover.node.recovery.backups import restore_backup
-    from failover.node.status import MemberStatus, Status
-    from failover.storage.sqlite import SqliteStorage
-    from failover.witness import Witness, open_witness
-else:
-
-    def __getattr__(name: str) -> object:
-        """Import a subpackage or a rarely used public name on first access, to keep `import failover` fast.
-
-        This uses plain import statements instead of `importlib`, so that packaging tools such as PyInstaller can
-        find the modules.
-        """
-        # A subpackage becomes an attribute only once it has loaded, so reading the attribute here could recurse.
-        if name == "rooms":
-            import failover.rooms  # noqa: PLC0415
-
-            return _sys.modules["failover.rooms"]
-        if name == "hosting":
-            import failover.hosting  # noqa: F401, PLC0415
-
-            return _sys.modules["failover.hosting"]
-        if name in ("MemberThread", "start_member"):
-            import failover.member_thread as module  # noqa: PLC0415
-        elif name == "ListedGame":
-            import failover.net.lan.short_code_list as module  # noqa: PLC0415
-        elif name == "Group":
-            import failover.node.bootstrap.group as module  # noqa: PLC0415
-        elif name == "restore_backup":
-            import failover.node.recovery.backups as module  # noqa: PLC0415
-        elif name in ("MemberStatus", "Status"):
-            import failover.node.status as module  # noqa: PLC0415
-        elif name in ("Witness", "open_witness"):
-            import failover.witness as module  # noqa: PLC0415
-        elif name == "SqliteStorage":
-            import failover.storage.sqlite as module  # noqa: PLC0415
-        else:
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        globals()[name] = value = getattr(module, name)
-        return value
-
-    def __dir__() -> list[str]:
-        return sorted({*globals(), *__all__, "hosting", "rooms"})
-
 
 __version__ = "0.7.0"
 

@@ -21,7 +21,8 @@ from click.core import ParameterSource
 
 from failover.cli import tryout_reaper
 from failover.cli.tryout_terminal import Terminal, read_text
-from failover.rooms.tryout import PHONE, Tryout
+from failover.rooms.tryout import PHONE, player_environment
+from failover.rooms.tryout_folder import Tryout
 from failover.util.portability import shutdown_signals
 
 NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay", "Gus", "Hal")
@@ -282,7 +283,7 @@ class Party:
 
     def _start(self, player: Tryout, order: list[str]) -> None:
         command = [player.name if each == "NAME" else each for each in self._command]
-        variables = player.environment(order, self._wait_s) | {"PYTHONUNBUFFERED": "1"}
+        variables = player_environment(player, order, self._wait_s) | {"PYTHONUNBUFFERED": "1"}
         variables["PYTHONIOENCODING"] = "utf-8:backslashreplace"
         if "SDL_VIDEO_WINDOW_POS" not in os.environ:  # pygame would center all windows on top of each other
             number = NAMES.index(player.name)

@@ -18,6 +18,7 @@ import cbor2
 from failover.encoding import compiler
 from failover.encoding.bounds import DEPTH_MAX
 from failover.errors import MalformedBytes
+from failover.util.cbor_tags import BUILT_IN_TAGS
 
 KIND_MAX = 65_535
 
@@ -30,10 +31,7 @@ def _refuse(*_: object) -> NoReturn:
     raise ValueError("CBOR tags and maps are not allowed")
 
 
-# The CBOR tags that cbor2 has built-in decoders for. cbor2 does not call `tag_hook` for these tags, so the hook
-# cannot reject them. Each one gets a replacement decoder that raises an error instead.
-_KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
-_REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(_KNOWN_TAGS, _refuse)
+_REFUSED_TAGS: dict[int, Callable[..., Any]] = dict.fromkeys(BUILT_IN_TAGS, _refuse)
 _decoder = partial(
     cbor2.CBORDecoder,
     tag_hook=_refuse,

@@ -4,6 +4,7 @@ The server is either a script that the library runs, and that calls `attach`, or
 
 Underneath is a room, used through `rooms/own_server.py`. Each module imports only those listed above it:
 
+    loopback.py        opens local sockets
     save_queue.py      one server's unconfirmed saves, and their replies
     world.py           loads and captures the world, for both kinds of server
     period.py          one period as host, which commits the saves
@@ -19,11 +20,14 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
     opening.py         the functions that open and list games
 """
 
-from failover.hosting.handle import Hosting, HostingEvent
-from failover.hosting.locator import HostUnavailable
-from failover.hosting.opening import list_games, open_hosting, saved_games, share_hosting
-from failover.hosting.script.attachment import Player, ServerHost, attach
-from failover.rooms import Computer
+from failover.util.lazy_imports import defer_imports as _defer_imports
+
+if not _defer_imports(globals()):
+    from failover.hosting.handle import Hosting, HostingEvent
+    from failover.hosting.locator import HostUnavailable
+    from failover.hosting.opening import list_games, open_hosting, saved_games, share_hosting
+    from failover.hosting.script.attachment import Player, ServerHost, attach
+    from failover.rooms import Computer
 
 __all__ = [
     "Computer",

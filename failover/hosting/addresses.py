@@ -3,10 +3,9 @@
 from collections.abc import Iterable, Sequence
 from ipaddress import IPv4Address, IPv6Address
 
+from failover.hosting.loopback import LOOPBACK
 from failover.net.addresses import Address, ip_of
 from failover.net.interfaces import Networks
-
-LOOPBACK = "127.0.0.1"
 
 
 def ipv4_addresses(addresses: Iterable[Address]) -> list[IPv4Address]:

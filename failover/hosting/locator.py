@@ -9,7 +9,8 @@ import trio
 
 import failover
 from failover import Address, HostChanged, Member
-from failover.hosting.addresses import LOOPBACK, choose_address, ipv4_addresses, is_on_link
+from failover.hosting.addresses import choose_address, ipv4_addresses, is_on_link
+from failover.hosting.loopback import LOOPBACK
 from failover.logs import player_logger
 from failover.net.addresses import ip_of
 from failover.net.interfaces import Networks

@@ -14,11 +14,13 @@ from typing import Any, Literal
 from failover import UsageError, WrongVersion
 from failover.hosting.save_queue import SaveQueue, refused_save
 from failover.logs import player_logger
-from failover.rooms import Reply, is_tryout
-from failover.rooms.own_server import compare_constants, world_model
+from failover.rooms import Game, Reply, is_tryout
+from failover.rooms.rules.type_codecs import TYPE_CODECS
+from failover.rooms.tryout_folder import compare_constants
 from failover.worlds import (
     LiveWorld,
     Loss,
+    Model,
     SavedWorld,
     Unreadable,
     is_entry,
@@ -57,7 +59,11 @@ class Keeper:
         migrate: Migrate | None,
         clock: Callable[[], float],
     ) -> None:
-        self.codec = new_codec(world_model(caller, state_types, version))
+        entries = list(state_types)
+        model = Model(
+            caller, version=version, entries=entries, type_codecs=TYPE_CODECS, excluded=(Game,), is_live=True
+        )
+        self.codec = new_codec(model)
         self.lock = threading.RLock()
         """Held from capturing a world until it is queued, so that an older one never replaces a newer one."""
         observer = new_observer(self.codec, samples=is_tryout())

@@ -13,6 +13,7 @@ import cbor2
 
 from failover import MalformedBytes, UsageError
 from failover.util import interruptible
+from failover.util.cbor_tags import BUILT_IN_TAGS
 
 DEPTH_MAX = 32
 """The maximum nesting depth of lists and dicts in a value that the `PLAIN` codec accepts."""
@@ -158,10 +159,7 @@ def _refuse(*_: object) -> NoReturn:
     raise ValueError("only None, bool, int, float, str, bytes, list and dict can be stored")
 
 
-# The CBOR tags for which cbor2 has built-in decoders. The `PLAIN` codec rejects all tags, and its `tag_hook`
-# catches most of them. However, cbor2 bypasses that hook for the tags listed here, so each needs an override.
-_KNOWN_TAGS = (*range(6), 25, 28, 29, 30, 35, 36, 37, 52, 54, 100, 256, 258, 260, 261, 1004, 43000, 55799)
-REFUSED_TAGS = dict.fromkeys(_KNOWN_TAGS, _refuse)
+_REFUSED_TAGS = dict.fromkeys(BUILT_IN_TAGS, _refuse)
 
 
 class _Plain:
@@ -177,7 +175,7 @@ class _Plain:
                 cbor2.load,
                 stream,
                 tag_hook=_refuse,
-                semantic_decoders=REFUSED_TAGS,
+                semantic_decoders=_REFUSED_TAGS,
                 read_size=len(data) or 1,
                 max_depth=DEPTH_MAX,
                 allow_indefinite=False,

@@ -37,56 +37,61 @@ imports only those above it:
     salvage.py      reads what is left of a damaged saved room
     saved.py        saved rooms in the user's data directory
     session/        opens, reopens and closes the member
+    tryout_folder.py
+                    the files that `failover try` shares with its players
     tryout.py       leads the players of `failover try` into one room
     opening.py      create_room, join_room and the other entry points
     own_server.py   the interface through which `failover.hosting` uses a room
     local.py        LocalRoom, for unit tests
 """
 
-from failover import FailoverError
-from failover.rooms.events import (
-    EventsMissed,
-    GameEvent,
-    HostMigrated,
-    MoveRejected,
-    MovesDiscarded,
-    OutOfSync,
-    Paused,
-    PhaseChanged,
-    PlayerChanged,
-    ReachChanged,
-    Resumed,
-    RoomClosed,
-    RoomEvent,
-    RulesDiffer,
-    RulesFailed,
-    SeatMoved,
-    SeatRequested,
-    Split,
-    SplitEnded,
-    StateChanged,
-)
-from failover.rooms.game import (
-    Action,
-    Game,
-    GameContext,
-    InvalidMove,
-    Player,
-    RoomHost,
-    action,
-    lobby_move,
-    move,
-    tick,
-    timer,
-)
-from failover.rooms.local import LocalRoom
-from failover.rooms.opening import GameTypes, create_room, join_room, list_rooms, open_room, resume_room
-from failover.rooms.player.computers import Computer
-from failover.rooms.reply import Reply
-from failover.rooms.room import Room
-from failover.rooms.saved import SavedRoom, saved_rooms
-from failover.rooms.tryout import is_tryout
-from failover.worlds.declarations import adapter, room_clock, static, stored, transient
+from failover.util.lazy_imports import defer_imports as _defer_imports
+
+if not _defer_imports(globals()):
+    from failover import FailoverError
+    from failover.rooms.events import (
+        EventsMissed,
+        GameEvent,
+        HostMigrated,
+        MoveRejected,
+        MovesDiscarded,
+        OutOfSync,
+        Paused,
+        PhaseChanged,
+        PlayerChanged,
+        ReachChanged,
+        Resumed,
+        RoomClosed,
+        RoomEvent,
+        RulesDiffer,
+        RulesFailed,
+        SeatMoved,
+        SeatRequested,
+        Split,
+        SplitEnded,
+        StateChanged,
+    )
+    from failover.rooms.game import (
+        Action,
+        Game,
+        GameContext,
+        InvalidMove,
+        Player,
+        RoomHost,
+        action,
+        lobby_move,
+        move,
+        tick,
+        timer,
+    )
+    from failover.rooms.local import LocalRoom
+    from failover.rooms.opening import GameTypes, create_room, join_room, list_rooms, open_room, resume_room
+    from failover.rooms.player.computers import Computer
+    from failover.rooms.reply import Reply
+    from failover.rooms.room import Room
+    from failover.rooms.saved import SavedRoom, saved_rooms
+    from failover.rooms.tryout_folder import is_tryout
+    from failover.worlds.declarations import adapter, room_clock, static, stored, transient
 
 __all__ = [
     "Action",

@@ -13,18 +13,19 @@ import trio
 import failover
 from failover import ListedGame, UsageError
 from failover.logs import player_logger
-from failover.rooms import tryout
 from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Player
-from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.room import Room
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
 from failover.rooms.session.options import RoomOptions, check_option_names
 from failover.rooms.session.session import Session, open_session
+from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
+from failover.rooms.tryout import open_tryout_session
+from failover.rooms.tryout_folder import is_tryout
 from failover.util.loop_thread import LoopThread
 from failover.util.sources import module_digest
 from failover.util.trio_tools import ki_protected
@@ -211,7 +212,7 @@ def room_options(
         name = target.name
     if target is None and looks_like_code(str(name)):
         log.warning("starting a new game as a player named %s; to join a game, give your name and the code", name)
-    if tryout.is_tryout():
+    if is_tryout():
         schema = schema.with_sampled_checks()
     return RoomOptions(
         schema=schema,
@@ -234,7 +235,7 @@ def _source_digest(game: type[Game[Any]]) -> bytes:
 @ki_protected
 @asynccontextmanager
 async def _open_session(options: RoomOptions) -> AsyncIterator[Session]:
-    open_one = tryout.open_tryout_session if tryout.is_tryout() else open_session
+    open_one = open_tryout_session if is_tryout() else open_session
     async with options.extension.opened(), open_one(options) as session:
         yield session
 

@@ -1,4 +1,7 @@
-"""The interface through which `failover.hosting` uses a room. That package imports no other private module here.
+"""The interface through which `failover.hosting` uses a room.
+
+That package imports only two other private names, which a server script needs without the rest of a room:
+`TYPE_CODECS` and `compare_constants`.
 
 A game with its own server is a room whose state is the saved world, and whose rules do nothing. Its match starts
 with the first save. The room supplies the seats, the saved games and the handling of pauses and splits.
@@ -9,7 +12,7 @@ import math
 import re
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, NoReturn
@@ -28,16 +31,14 @@ from failover.rooms.protocol.play import SAVE_RECORD
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.room import EventIterator
 from failover.rooms.rules.migration import state_digest
-from failover.rooms.rules.model import TYPE_CODECS
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
-from failover.rooms.tryout import compare_constants
+from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
-from failover.worlds import Model, OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
+from failover.worlds import OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
 from failover.worlds.declarations import RoomClock
 
 __all__ = [
@@ -47,13 +48,11 @@ __all__ = [
     "ServerLink",
     "Status",
     "WorldLog",
-    "compare_constants",
     "game_class",
     "open_async",
     "open_in_thread",
     "rooms_folder",
     "server_options",
-    "world_model",
 ]
 
 
@@ -387,12 +386,6 @@ def game_class(
     if migrate is not None:
         attributes["migrate"] = staticmethod(migrate)
     return type("HostedGame", (_HostedGame,), attributes)
-
-
-def world_model(caller: str, state_types: Sequence[object], version: int) -> Model:
-    """Describe a server's world. `caller` is the function to which the author has passed `state_types`."""
-    entries = list(state_types)
-    return Model(caller, version=version, entries=entries, type_codecs=TYPE_CODECS, excluded=(Game,), is_live=True)
 
 
 def server_options(

@@ -1,18 +1,14 @@
 """A future that plain code, trio and asyncio can all wait for."""
 
+import sys
 import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
-from contextlib import suppress
 from functools import partial
 from typing import Any
 
-import trio
-
 from failover.util.worker import Worker
 
-CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default=None)
-"""Runs the program's callbacks, if the current trio loop is a room's own."""
 CALLBACK_GRACE_S = 0.02
 """`result` lets a callback finish within this time, as programs rely on seeing the effects of a quick one."""
 _WAKING_MODULES = (__name__, "asyncio.futures")
@@ -36,7 +32,7 @@ class Reply[T](Future[T]):
     def result(self, timeout: float | None = None) -> T:
         """Block until the call has finished, and return its result."""
         self.exception(timeout)
-        if self._worker is not None and timeout != 0 and not trio.lowlevel.in_trio_task():
+        if self._worker is not None and timeout != 0 and not _is_in_trio_task():
             self._worker.wait_unless_stalled(CALLBACK_GRACE_S)
         self._on_result()
         return super().result()
@@ -66,7 +62,7 @@ class Reply[T](Future[T]):
         return self.result()
 
     async def _wait(self) -> None:
-        if not trio.lowlevel.in_trio_task():
+        if not _is_in_trio_task():
             import asyncio  # noqa: PLC0415  # most programs do not need this slow import
 
             loop = asyncio.get_running_loop()
@@ -74,24 +70,17 @@ class Reply[T](Future[T]):
             self.add_done_callback(lambda _: loop.is_closed() or loop.call_soon_threadsafe(arrived.set))
             await arrived.wait()
             return
+        import trio  # noqa: PLC0415  # see `_is_in_trio_task`
+
+        from failover.util.trio_tools import trio_caller  # noqa: PLC0415
+
         done = trio.Event()
         run_soon = trio_caller()
         self.add_done_callback(lambda _: run_soon(done.set))
         await done.wait()
 
 
-def trio_caller() -> Callable[[Callable[[], None]], None]:
-    """Return a function with which any thread can run a callback in the current trio event loop.
-
-    The callback runs immediately if the caller is in that loop, and never if the loop has ended.
-    """
-    token = trio.lowlevel.current_trio_token()
-
-    def run_soon(callback: Callable[[], None]) -> None:
-        if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is token:
-            callback()
-        else:
-            with suppress(trio.RunFinishedError):
-                token.run_sync_soon(callback)
-
-    return run_soon
+def _is_in_trio_task() -> bool:
+    """Avoids importing trio, which a server script may not use. Another thread may be halfway through that."""
+    check = getattr(sys.modules.get("trio.lowlevel"), "in_trio_task", None)
+    return check is not None and check()

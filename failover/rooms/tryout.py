@@ -1,27 +1,10 @@
-"""Leads the players that `failover try` starts into one room, whichever room their program asks for.
-
-The command and its players share a temporary folder. It holds the room's `ticket`, a subfolder with each player's
-saved rooms, and these marker files for each player, which the command deletes when the player's process exits:
-
-    Ada.expected    The command has started Ada, or is about to, and she has not entered the room yet.
-    Ada.capacity    Her program has asked for a room. The file contains the number of people that the game holds.
-    Ada.minimum     The number of players that a match needs. It is written before the capacity.
-    Ada.seats       The number of seats, if her program takes one and a phone could take another. Written likewise.
-    Ada.entering    She is creating the room, or joining it as a new player.
-    Ada.host        She is the host.
-    Ada.safe        The room would survive a crash.
-    Ada.figures     She is hosting a match. The file contains her latest tick rate, state size and traffic.
-    Ada.loop        The game runs in real time, so the command shows those figures without being asked.
-    Ada.constants   The file contains a hash of each uppercase global of her rules or her server.
-
-While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
-"""
+"""Leads the players that `failover try` starts into one room, whichever room their program asks for."""
 
 import json
 import os
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -34,65 +17,19 @@ from failover.rooms.player.link import Link
 from failover.rooms.saved import FOLDER_VARIABLE
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.session import Session, open_session
+from failover.rooms.tryout_folder import VARIABLE, Tryout, compare_constants
 from failover.util.trio_tools import open_unwrapping_nursery
-from failover.worlds import Observer
 
-VARIABLE = "FAILOVER_TRY"
 POLL_S = 0.05
 BREAKPOINT_MAX_S = 86_400.0
 PHONE = "phone"
 """The name under which the folder has a marker for the phone."""
 
 
-@dataclass(frozen=True)
-class Tryout:
-    """One player's access to the shared folder."""
-
-    folder: Path
-    name: str
-
-    def environment(self, order: Sequence[str], wait_s: float) -> dict[str, str]:
-        """Return the variables for this player's process. `order` lists the players who start together."""
-        values = [str(self.folder), self.name, order, wait_s]
-        return {VARIABLE: json.dumps(values), FOLDER_VARIABLE: str(self.folder / self.name)}
-
-    def marker(self, kind: str) -> Path:
-        """Return the path of one of this player's marker files."""
-        return self.folder / f"{self.name}.{kind}"
-
-    def mark(self, **kinds: bool) -> None:
-        """Create or delete marker files."""
-        for kind, is_set in kinds.items():
-            with suppress(FileNotFoundError, PermissionError):  # another process is deleting the same file
-                if is_set != self.marker(kind).exists():
-                    self.marker(kind).touch() if is_set else self.marker(kind).unlink()
-
-    def publish_hashes(self, hashes: dict[str, str]) -> None:
-        """Write the `constants` marker."""
-        self.marker("constants").write_text(json.dumps(hashes))
-
-    def read_hashes(self) -> Iterator[dict[str, str]]:
-        """Yield the contents of every player's `constants` marker."""
-        for path in self.folder.glob("*.constants"):
-            with suppress(OSError, ValueError):  # the player is writing it, or has exited
-                yield json.loads(path.read_text())
-
-    @property
-    def has_saved_room(self) -> bool:
-        """Whether this player has entered the room, and has not left it."""
-        return any((self.folder / self.name).glob("*/*.json"))
-
-
-def is_tryout() -> bool:
-    """Return whether `failover try` has started this process. A menu should then open a room without asking."""
-    return bool(os.environ.get(VARIABLE))
-
-
-def compare_constants(observer: Observer) -> None:
-    """Under `failover try`, let a game's checks report the uppercase globals that differ between the players."""
-    if is_tryout():
-        folder, name, *_ = json.loads(os.environ[VARIABLE])
-        observer.compare_with(Tryout(Path(folder), name))
+def player_environment(player: Tryout, order: Sequence[str], wait_s: float) -> dict[str, str]:
+    """Return the variables for a player's process. `order` lists the players who start together."""
+    values = [str(player.folder), player.name, order, wait_s]
+    return {VARIABLE: json.dumps(values), FOLDER_VARIABLE: str(player.folder / player.name)}
 
 
 @asynccontextmanager

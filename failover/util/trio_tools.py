@@ -1,4 +1,4 @@
-"""Helpers for trio: KeyboardInterrupt protection, and a nursery that unwraps single exceptions.
+"""Helpers for trio: KeyboardInterrupt protection, a nursery that unwraps exceptions, and calls from threads.
 
 Python can raise KeyboardInterrupt at any point in the main thread. For example, the interrupt could come between
 appending a log entry and submitting its disk write. If the running function is marked as protected, trio defers
@@ -9,8 +9,8 @@ of tasks therefore need to be marked.
 """
 
 import inspect
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 import trio
@@ -52,3 +52,20 @@ async def open_unwrapping_nursery() -> AsyncIterator[trio.Nursery]:
         error = group.exceptions[0] if len(group.exceptions) == 1 else group
     if error is not None:
         raise error  # raise outside the `except` block, to preserve the error's own cause and context
+
+
+def trio_caller() -> Callable[[Callable[[], None]], None]:
+    """Return a function with which any thread can run a callback in the current trio event loop.
+
+    The callback runs immediately if the caller is in that loop, and never if the loop has ended.
+    """
+    token = trio.lowlevel.current_trio_token()
+
+    def run_soon(callback: Callable[[], None]) -> None:
+        if trio.lowlevel.in_trio_run() and trio.lowlevel.current_trio_token() is token:
+            callback()
+        else:
+            with suppress(trio.RunFinishedError):
+                token.run_sync_soon(callback)
+
+    return run_soon

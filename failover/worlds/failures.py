@@ -6,17 +6,17 @@ The next host runs a call again if it has stopped this one, and would stop too. 
 
 import inspect
 import signal
+import sys
 import threading
 import traceback
 from itertools import pairwise
-
-import trio
 
 
 def is_interruption(error: BaseException) -> bool:
     """Return whether an exception comes from a signal such as Ctrl+C, or from trio's cancellation."""
     errors = leaves(error)
-    return any(map(_is_from_signal, errors)) or all(isinstance(each, trio.Cancelled) for each in errors)
+    cancelled = getattr(sys.modules.get("trio"), "Cancelled", ())  # a server script need not load trio
+    return any(map(_is_from_signal, errors)) or all(isinstance(each, cancelled) for each in errors)
 
 
 def leaves(error: BaseException) -> list[BaseException]:

@@ -84,6 +84,10 @@ if sys.argv[1:] == [{argument!r}]:
     preloaded = set(sys.modules)
     import {modules}
 
+    for module in [{modules}]:
+        if module.__name__.startswith("failover"):  # a package imports each name only when it is used
+            for name in getattr(module, "__all__", ()):
+                getattr(module, name)
     for name in sorted(set(sys.modules) - preloaded):
         spec = getattr(sys.modules[name], "__spec__", None)
         if spec is not None and spec.has_location:

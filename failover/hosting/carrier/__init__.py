@@ -10,7 +10,6 @@ delivered only between members that agree on the current host. Each module impor
     packets.py      the wire format, and its parser
     outbox.py       decides which frame is sent next, without I/O
     channel.py      retransmission, ordering and congestion control, without I/O
-    loopback.py     opens local sockets
     pipe.py         joins a local TCP socket to one connection of a tunnel
     tunnel.py       a tunnel to another computer, and one within the host
     callers.py      keeps out the other users of this computer

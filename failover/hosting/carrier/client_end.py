@@ -10,13 +10,12 @@ from typing import NoReturn
 
 import trio
 
-from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.callers import Endpoint, is_same_user
-from failover.hosting.carrier.loopback import bind_random_pair, waiting_datagrams
 from failover.hosting.carrier.origins import FORBIDDEN, OriginCheck
-from failover.hosting.carrier.packets import READ_SIZE, Frame, Kind
+from failover.hosting.carrier.packets import Frame, Kind
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX
 from failover.hosting.carrier.tunnel import Tunnel
+from failover.hosting.loopback import LOOPBACK, READ_SIZE, bind_random_pair, waiting_datagrams
 from failover.logs import player_logger
 from failover.net.rate_limit import TokenBucket
 from failover.util.signals import Signal

@@ -10,8 +10,6 @@ from failover.node.member_internals import STREAM_BODY_MAX
 WINDOW = 256
 """A segment's number is less than this far ahead of the first one that its receiver lacks."""
 SERVER_ID_SIZE = 8
-READ_SIZE = 65_536
-"""The largest read from a local socket, which also holds any UDP datagram."""
 
 _HELLO = struct.Struct(f"<BQ{SERVER_ID_SIZE}s16s")
 _END = struct.Struct("<BQ")

@@ -11,7 +11,8 @@ from contextlib import suppress
 
 import trio
 
-from failover.hosting.carrier.packets import CREDIT, READ_SIZE, Frame, Kind
+from failover.hosting.carrier.packets import CREDIT, Frame, Kind
+from failover.hosting.loopback import READ_SIZE
 from failover.util.signals import Signal
 
 CONNECTIONS_MAX = 32

@@ -17,8 +17,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 
 from failover import MemberId
-from failover.hosting.carrier.loopback import PortPair, bind_pair, bind_random_pair
-from failover.hosting.carrier.packets import READ_SIZE
+from failover.hosting.loopback import READ_SIZE, PortPair, bind_pair, bind_random_pair
 
 SOURCE_PORTS = range(33_000, 65_536)
 RETIRED_MAX = 32

@@ -11,11 +11,11 @@ import trio
 from failover import MemberId
 from failover.hosting.carrier.callers import Endpoint, is_same_user
 from failover.hosting.carrier.client_end import FLOWS_MAX, RECHECK_S
-from failover.hosting.carrier.loopback import waiting_datagrams
 from failover.hosting.carrier.packets import End, Frame, Hello, Kind, Packet
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.tunnel import LocalTunnel, RemoteTunnel, SendPackets, Tunnel
+from failover.hosting.loopback import waiting_datagrams
 from failover.net.transfers.congestion import Drains
 from failover.util.trio_tools import ki_protected
 

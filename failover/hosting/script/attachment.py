@@ -15,8 +15,7 @@ from typing import Any, NoReturn
 
 from failover import UsageError, WrongVersion
 from failover.encoding.displayed_text import displayed_title
-from failover.hosting.addresses import LOOPBACK
-from failover.hosting.carrier.loopback import bind_pair, bind_random_pair
+from failover.hosting.loopback import LOOPBACK, bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
 from failover.hosting.script import listeners, messages, reports
 from failover.hosting.script.crashes import CrashWatch

@@ -11,7 +11,7 @@ from typing import NoReturn
 
 import trio
 
-from failover.hosting.addresses import LOOPBACK
+from failover.hosting.loopback import LOOPBACK
 from failover.hosting.script import messages, output
 from failover.hosting.script.command import Command
 from failover.hosting.script.containment import open_contained

@@ -8,7 +8,7 @@ import traceback
 from contextlib import suppress
 from pathlib import Path
 
-from failover.hosting.addresses import LOOPBACK
+from failover.hosting.loopback import LOOPBACK
 from failover.hosting.script import messages
 from failover.logs import player_logger
 from failover.worlds.failures import describe

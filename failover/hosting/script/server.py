@@ -6,11 +6,11 @@ from functools import partial
 import trio
 
 from failover import MemberId
-from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.packets import Packet, encode
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
+from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
 from failover.hosting.save_queue import Save
 from failover.hosting.script import messages

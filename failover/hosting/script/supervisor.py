@@ -10,12 +10,12 @@ import trio
 import failover
 from failover import Epoch, MalformedBytes, MemberId, Unreliable
 from failover.encoding.displayed_text import displayed_title
-from failover.hosting.addresses import LOOPBACK
 from failover.hosting.availability import STEP_S, host_problem, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
 from failover.hosting.locator import Destination, HostUnavailable
+from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
 from failover.hosting.role import SLOW_SAVES, HostRole, Notice
 from failover.hosting.script import messages

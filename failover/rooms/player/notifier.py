@@ -7,8 +7,9 @@ from typing import Any
 
 from failover.rooms.events import MoveRejected, RoomClosed, RoomEvent
 from failover.rooms.player.frame import EVENTS_MAX
-from failover.rooms.reply import Reply, trio_caller
+from failover.rooms.reply import Reply
 from failover.util.signals import Signal
+from failover.util.trio_tools import trio_caller
 
 ANNOUNCEMENTS_MAX = 16
 

@@ -3,6 +3,7 @@
 `Schema` is the entry point. Nothing here does I/O.
 
     saved_types.py       a room's record of its layouts
+    type_codecs.py       stores a `Player` and a `RoomRandom` in a world
     model.py             describes a game and its state to `failover.worlds`
     schema.py            validates a game, and converts its state, moves and timers
     actions.py           the moves that a player can make now

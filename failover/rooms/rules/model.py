@@ -1,14 +1,14 @@
 """Describes a game and a room's state in the terms of `failover.worlds`."""
 
-import dataclasses
 import typing
 from typing import Any, TypeVar
 
 from failover import UsageError
-from failover.rooms.game import Game, Player, RoomRandom
+from failover.rooms.game import Game
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.saved_types import recorded_layout
-from failover.worlds import Model, SavedWorld, is_entry, value_codec
+from failover.rooms.rules.type_codecs import TYPE_CODECS
+from failover.worlds import Model, SavedWorld, is_entry
 from failover.worlds.annotated.conversion import type_hints
 
 
@@ -51,26 +51,3 @@ def _listed_types(game: Any) -> list[object] | None:
             f"`state_types = [model]`, got {declared!r:.80}"
         )
     return list(declared)
-
-
-class _SeedText(str):
-    """Replaces the seed of a `RoomRandom`, which uses only its `repr`."""
-
-    __repr__ = str.__str__
-
-
-def _room_random_items(generator: RoomRandom) -> list[Any]:
-    seed, drawn, gauss_next = generator.getstate()
-    return [repr(seed), drawn, gauss_next]
-
-
-def _make_room_random(seed: str, drawn: int, gauss_next: float | None) -> RoomRandom:
-    generator = RoomRandom()
-    generator.setstate((_SeedText(seed), drawn, gauss_next))
-    return generator
-
-
-TYPE_CODECS = (
-    value_codec("Player", Player, dataclasses.astuple, Player),
-    value_codec("RoomRandom", RoomRandom, _room_random_items, _make_room_random),
-)

@@ -24,7 +24,6 @@ from failover.rooms.player.outbox import Call
 from failover.rooms.player.printer import print_unread
 from failover.rooms.protocol.commands import ListRoom
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.reply import CALLBACK_WORKER
 from failover.rooms.session import departure, log_filter
 from failover.rooms.session.arrival import Arrival
 from failover.rooms.session.edits import Resumption
@@ -33,6 +32,7 @@ from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.session.save_slot import SaveSlot
 from failover.rooms.session.way_back import WayBack
+from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:

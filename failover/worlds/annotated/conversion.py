@@ -16,13 +16,13 @@ from contextlib import suppress
 from functools import reduce
 from itertools import islice
 from operator import or_
-from typing import Any
+from typing import Any, NoReturn
 
 import cbor2
 
 from failover import MalformedBytes
-from failover.machines.coding import REFUSED_TAGS
 from failover.util import interruptible
+from failover.util.cbor_tags import BUILT_IN_TAGS
 from failover.worlds.annotated.adapting import Adapter
 from failover.worlds.annotated.bulk import bulk_converter, has_slots
 from failover.worlds.annotated.census import take_census
@@ -58,7 +58,6 @@ Convert = Callable[[Any, int], Any]
 
 # Without an annotation, these CBOR tags distinguish tuples and sets from lists.
 _TUPLE_TAG, _SET_TAG = 41_001, 41_002
-_DECODERS = {tag: refuse for tag, refuse in REFUSED_TAGS.items() if tag not in (2, 3)}  # 2 and 3: big integers
 _ATOMS = frozenset(ATOMS)
 _STORABLE_IF_ANNOTATED = (enum.Enum, tuple, deque, frozenset, *DICTS, *SENTINEL)
 _INDEXES = range(sys.maxsize)
@@ -271,6 +270,13 @@ class _BoundedFile:
         if self._size > self._size_max + SIZE_MARGIN:
             raise far_too_large(self._size_max)
         self.chunks.append(data)
+
+
+def _refuse_tag(*_: object) -> NoReturn:
+    raise ValueError("this CBOR tag is not allowed")
+
+
+_DECODERS = {tag: _refuse_tag for tag in BUILT_IN_TAGS if tag not in (2, 3)}  # 2 and 3: big integers
 
 
 def decode_untrusted(data: bytes) -> Any:

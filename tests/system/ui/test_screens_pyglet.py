@@ -13,7 +13,7 @@ PREAMBLE = """
 import os
 import pyglet
 from pyglet.window import key
-from failover.rooms import create_room, tryout
+from failover.rooms import create_room, tryout_folder
 from failover.ui.pyglet import Overlay, start_screen
 from failover.ui.start_view import StartView
 from tests.system.ui.programs.screens_game import CountTogether
@@ -178,7 +178,7 @@ def test_the_start_screens_own_window_follows_the_displays_scale(run, scaling):
 def test_a_tryout_shows_whose_window_it_is(run):
     run("""
         with create_room(CountTogether, name="Ben", bind="127.0.0.1") as room:
-            os.environ[tryout.VARIABLE] = "set"
+            os.environ[tryout_folder.VARIABLE] = "set"
             for caption, title in [(None, "Ben"), ("Dots", "Dots")]:
                 window = pyglet.window.Window(caption=caption)
                 overlay = Overlay(room, window)

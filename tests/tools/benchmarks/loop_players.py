@@ -22,7 +22,7 @@ import trio
 
 from failover import BecomeHost, Epoch, HostChanged, NetSettings, Settings, StopHost
 from failover.hosting import attach, share_hosting
-from failover.hosting.carrier.loopback import waiting_datagrams
+from failover.hosting.loopback import waiting_datagrams
 from failover.net.addresses import Address
 from failover.net.diagnostics.faulty_transport import FaultyTransport
 from failover.net.sockets import UdpTransport

@@ -17,6 +17,7 @@ from failover.hosting.carrier import packets
 from failover.hosting.carrier.channel import FULL_SIZE, Channel
 from failover.hosting.carrier.outbox import DATAGRAMS_SIZE_MAX, Outbox, Reassembly
 from failover.hosting.carrier.packets import Frame, Kind
+from failover.hosting.loopback import READ_SIZE
 from failover.net.transfers.congestion import WINDOW_MIN, Drains
 from failover.node.member_internals import STREAM_BODY_MAX, STREAM_OVERHEAD
 from tests.support.video import download_queue_s, video_queue_s
@@ -105,7 +106,7 @@ class Network:
         assert end.channel.deadline > self.now, "the channel's timer would spin"
 
 
-SIZES = st.sampled_from([1, 100, packets.DATA_SIZE_MAX, packets.DATA_SIZE_MAX + 1, 5_000, packets.READ_SIZE])
+SIZES = st.sampled_from([1, 100, packets.DATA_SIZE_MAX, packets.DATA_SIZE_MAX + 1, 5_000, READ_SIZE])
 STEPS = st.tuples(st.booleans(), st.sampled_from([1, 2, "datagram"]), SIZES, st.sampled_from([0, 0.001, 0.05]))
 
 
@@ -222,7 +223,7 @@ def flood(network, pairs, upload, seconds):
     for _ in range(50 * seconds):
         for host, _ in pairs:
             if not host.outbox:
-                host.outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+                host.outbox.add(Frame(Kind.DATA, 1, bytes(READ_SIZE)))
         network.run(0.02)
         queues_s.append(upload.busy_until - network.now)
     return queues_s
@@ -284,7 +285,7 @@ def test_a_sudden_queue_does_not_cause_lasting_retransmissions(size, latency_max
     *pairs, joiner = (network.connect(upload, Wire(rng, 0.001)) for _ in range(5))
     push_states(network, pairs, size, 2)
     for _ in range(16):
-        joiner[0].outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+        joiner[0].outbox.add(Frame(Kind.DATA, 1, bytes(READ_SIZE)))
     assert max(push_states(network, pairs, size, 15)) < latency_max_s
 
 
@@ -316,14 +317,14 @@ def test_the_rate_is_bounded_on_a_fast_link():
     wire = Wire(random.Random(3), 0.001)
     host, _ = network.connect(wire, Wire(random.Random(4), 0.001), bytes_per_s=200_000)
     for _ in range(10):
-        host.outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+        host.outbox.add(Frame(Kind.DATA, 1, bytes(READ_SIZE)))
     network.run(2)
     assert 380_000 < wire.sent_bytes < 420_000
 
 
 def test_a_download_does_not_delay_another_connection():
     outbox = Outbox()
-    outbox.add(Frame(Kind.DATA, 1, bytes(packets.READ_SIZE)))
+    outbox.add(Frame(Kind.DATA, 1, bytes(READ_SIZE)))
     outbox.add(Frame(Kind.DATA, 2, b"move"))
     assert Frame(Kind.DATA, 2, b"move") in (outbox.take(0), outbox.take(0))
 

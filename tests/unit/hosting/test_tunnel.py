@@ -14,6 +14,7 @@ from failover.hosting.carrier import packets
 from failover.hosting.carrier.packets import Frame, Kind
 from failover.hosting.carrier.pipe import CREDIT_WINDOW, Pipe
 from failover.hosting.carrier.tunnel import DIRECT_BYTES_PER_S, SILENCE_MAX_S, RemoteTunnel
+from failover.hosting.loopback import READ_SIZE
 from failover.net.transfers.congestion import Drains
 from tests.support.tiers import examples
 
@@ -128,7 +129,7 @@ def test_a_reader_that_has_stopped_blocks_its_sender():
             while sent < 10_000_000:
                 sent += await connection.programs[0].send(bytes(50_000))
         assert sent < 1_000_000
-        assert sum(map(len, connection.tunnels[1].pipes[1]._backlog)) <= CREDIT_WINDOW + packets.READ_SIZE
+        assert sum(map(len, connection.tunnels[1].pipes[1]._backlog)) <= CREDIT_WINDOW + READ_SIZE
 
     run(scenario)
 

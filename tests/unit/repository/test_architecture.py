@@ -43,14 +43,13 @@ MAY_IMPORT = {
 MAY_IMPORT_BESIDE_PUBLIC = {
     "machines": ("failover.machines",),
     "http": ("failover.http", "failover.machines"),
-    "worlds": ("failover.worlds", "failover.logs", "failover.machines.coding"),
+    "worlds": ("failover.worlds", "failover.logs"),
     "rooms": (
         "failover.rooms",
         "failover.worlds",
         "failover.encoding.displayed_text",
         "failover.http",
         "failover.logs",
-        "failover.machines.coding",
         "failover.net.interfaces",
         "failover.net.rate_limit",
         "failover.node.bootstrap.archives",
@@ -101,7 +100,11 @@ WORLDS_INTERFACE = [
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
 WITHOUT_IO = {"failover/hosting/script/phases.py"}
-ROOMS_FOR_HOSTING = {f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__}
+ROOMS_FOR_HOSTING = {
+    *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
+    "failover.rooms.rules.type_codecs.TYPE_CODECS",
+    "failover.rooms.tryout_folder.compare_constants",
+}
 # A member gets time, randomness and system information from its `Surroundings`, so that a simulation can replace
 # them. `KNOW_THE_WORLD` lists the exceptions. The disk writer sleeps before it retries a full disk, and a rename
 # sleeps while a virus scanner has the file open. A file that is being created gets a random name. The location and
@@ -292,18 +295,12 @@ def test_each_file_follows_the_architecture_rules():
     assert {path: each for path, each in found.items() if each} == {}
 
 
-def test_all_public_names_are_listed():
-    tree = parse((ROOT / "failover" / "__init__.py").read_text(encoding="utf-8"))
-    names = {
-        alias.asname or alias.name
-        for node in tree.body
-        if isinstance(node, ast.ImportFrom)
-        for alias in node.names
-    }
-    listed = [name for name in failover.__all__ if not name.startswith("__")]
-    assert set(listed) >= {name for name in names if not name.startswith("_")}
-    assert len(set(failover.__all__)) == len(failover.__all__)
-    assert all(hasattr(failover, name) for name in failover.__all__)
+@pytest.mark.parametrize("package", [failover, failover.rooms, failover.hosting])
+def test_all_public_names_are_listed(package):
+    tree = parse(inspect.getsource(package))
+    aliases = [alias for node in walk(tree) if isinstance(node, ast.ImportFrom) for alias in node.names]
+    assert sorted(package.__all__) == sorted(alias.name for alias in aliases if not alias.asname)
+    assert all(hasattr(package, name) for name in package.__all__)
 
 
 def undocumented(name: str, thing: object) -> Iterator[str]:
@@ -362,6 +359,8 @@ def test_every_public_name_is_documented():
         ("failover/hosting/handle.py", "self._room._link"),
         ("failover/hosting/script/phases.py", "import trio"),
         ("failover/worlds/codec.py", "from failover.rooms.game import Game"),
+        ("failover/worlds/codec.py", "from failover.machines.coding import DEPTH_MAX"),
+        ("failover/rooms/room.py", "from failover.machines.coding import DEPTH_MAX"),
         ("failover/monitor/page.py", "import pyglet"),
         ("failover/ui/layout.py", "import pyglet"),
         ("failover/ui/launcher.py", "from failover.rooms.saved import all_rooms"),

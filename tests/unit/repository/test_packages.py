@@ -25,10 +25,11 @@ ORDERS = {
     " environment static codec annotated_codec graph_codec opaque_codec observer working_copy live_world checks"
     " __init__",
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
-    " host legacy machine guests progress_mark salvage saved session tryout opening own_server local __init__",
-    "failover.hosting": "save_queue world period addresses locator availability role coordinator carrier script"
-    " handle script_handle opening __init__",
-    "failover.hosting.carrier": "packets outbox channel loopback pipe tunnel callers origins client_end ports"
+    " host legacy machine guests progress_mark salvage saved session tryout_folder tryout opening"
+    " own_server local __init__",
+    "failover.hosting": "loopback save_queue world period addresses locator availability role coordinator"
+    " carrier script handle script_handle opening __init__",
+    "failover.hosting.carrier": "packets outbox channel pipe tunnel callers origins client_end ports"
     " server_end __init__",
     "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command reaper"
     " containment output terminal_modes process server dialer phases readiness advice ending browser"

@@ -9,7 +9,7 @@ import pygame.sysfont
 import pytest
 from pygame.event import Event
 
-from failover.rooms import tryout
+from failover.rooms import tryout_folder
 from failover.ui import OverlayState, StartModel, Theme
 from failover.ui.pygame import KEPT_PER_TYPE_MAX, Overlay, _font_path, start_screen
 from failover.ui.start_view import StartView
@@ -187,7 +187,7 @@ def test_the_fonts_of_windows_and_macos_are_found_under_pygames_names(monkeypatc
     ],
 )
 def test_only_a_tryout_shows_whose_window_it_is(model, monkeypatch, variable, caption, badge, title):
-    monkeypatch.setenv(tryout.VARIABLE, variable)
+    monkeypatch.setenv(tryout_folder.VARIABLE, variable)
     pygame.display.set_caption(caption)
     overlay = Overlay(SimpleNamespace(name="Ben"))
     overlay.draw()

@@ -7,11 +7,10 @@ from contextlib import closing, suppress
 import pytest
 import trio
 
-from failover.hosting.addresses import LOOPBACK
 from failover.hosting.carrier.client_end import ClientEnd
-from failover.hosting.carrier.loopback import bind_random_pair
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
+from failover.hosting.loopback import LOOPBACK, bind_random_pair
 from failover.net.transfers.congestion import Drains
 from tests.support.waiting import DEADLINE_S
 

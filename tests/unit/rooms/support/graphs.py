@@ -18,7 +18,7 @@ import numpy as np
 import pygame
 
 from failover.rooms import Game, Player, adapter, move
-from failover.rooms.rules.model import TYPE_CODECS
+from failover.rooms.rules.type_codecs import TYPE_CODECS
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.constants.guard import Constants
 from failover.worlds.format import Numbering, join_sections

@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 
-from failover.hosting.addresses import LOOPBACK
-from failover.hosting.carrier.packets import READ_SIZE
-
+LOOPBACK = "127.0.0.1"
+READ_SIZE = 65_536
+"""The largest read from a local socket, which also holds any UDP datagram."""
 LISTENING_PORTS = range(20_000, 32_000)
 """These are below the ports that systems assign to outgoing connections, and no browser blocks them."""
 ATTEMPTS_MAX = 200

@@ -1,0 +1,75 @@
+"""The folder through which `failover try` and its players communicate. A server script uses it too.
+
+The command and its players share a temporary folder. It holds the room's `ticket`, a subfolder with each player's
+saved rooms, and these marker files for each player, which the command deletes when the player's process exits:
+
+    Ada.expected    The command has started Ada, or is about to, and she has not entered the room yet.
+    Ada.capacity    Her program has asked for a room. The file contains the number of people that the game holds.
+    Ada.minimum     The number of players that a match needs. It is written before the capacity.
+    Ada.seats       The number of seats, if her program takes one and a phone could take another. Written likewise.
+    Ada.entering    She is creating the room, or joining it as a new player.
+    Ada.host        She is the host.
+    Ada.safe        The room would survive a crash.
+    Ada.figures     She is hosting a match. The file contains her latest tick rate, state size and traffic.
+    Ada.loop        The game runs in real time, so the command shows those figures without being asked.
+    Ada.constants   The file contains a hash of each uppercase global of her rules or her server.
+
+While the file `phone.expected` exists, such players wait for a phone. The first to see one deletes the file.
+"""
+
+import json
+import os
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from failover.worlds import Observer
+
+VARIABLE = "FAILOVER_TRY"
+
+
+@dataclass(frozen=True)
+class Tryout:
+    """One player's access to the shared folder."""
+
+    folder: Path
+    name: str
+
+    def marker(self, kind: str) -> Path:
+        """Return the path of one of this player's marker files."""
+        return self.folder / f"{self.name}.{kind}"
+
+    def mark(self, **kinds: bool) -> None:
+        """Create or delete marker files."""
+        for kind, is_set in kinds.items():
+            with suppress(FileNotFoundError, PermissionError):  # another process is deleting the same file
+                if is_set != self.marker(kind).exists():
+                    self.marker(kind).touch() if is_set else self.marker(kind).unlink()
+
+    def publish_hashes(self, hashes: dict[str, str]) -> None:
+        """Write the `constants` marker."""
+        self.marker("constants").write_text(json.dumps(hashes))
+
+    def read_hashes(self) -> Iterator[dict[str, str]]:
+        """Yield the contents of every player's `constants` marker."""
+        for path in self.folder.glob("*.constants"):
+            with suppress(OSError, ValueError):  # the player is writing it, or has exited
+                yield json.loads(path.read_text())
+
+    @property
+    def has_saved_room(self) -> bool:
+        """Whether this player has entered the room, and has not left it."""
+        return any((self.folder / self.name).glob("*/*.json"))
+
+
+def is_tryout() -> bool:
+    """Return whether `failover try` has started this process. A menu should then open a room without asking."""
+    return bool(os.environ.get(VARIABLE))
+
+
+def compare_constants(observer: Observer) -> None:
+    """Under `failover try`, let a game's checks report the uppercase globals that differ between the players."""
+    if is_tryout():
+        folder, name, *_ = json.loads(os.environ[VARIABLE])
+        observer.compare_with(Tryout(Path(folder), name))
