@@ -31,6 +31,7 @@ or `start_member` if it has any other main loop. The source is organized as foll
     http/              an HTTP server, and a member's HTTP API and status page
     rooms/             games with a lobby, seats, timers and saved matches
     hosting/           host migration for a game that keeps its own server
+    packaged.py        freeze_support, for packaged games
     testing/           a simulator and checkers for testing your game
     service/           runs a command on one of several computers
     sidecar/           a member in a separate process, for games in other languages
@@ -108,7 +109,6 @@ if not _defer_imports(globals()):
     from failover.node.discovery.short_codes import listed_games, ticket_by_code
     from failover.node.hosting.host import Host
     from failover.node.hosting.server_runner import ServeHung, ServeReturned
-    from failover.node.hosting.watchdog_command import freeze_support
     from failover.node.membership.presence import MemberPresence
     from failover.node.recovery.backups import restore_backup
     from failover.node.recovery.forks.generations import Loss
@@ -120,6 +120,7 @@ if not _defer_imports(globals()):
     from failover.node.requests.unreliable import Unreliable
     from failover.node.runtime.surroundings import Surroundings
     from failover.node.status import MemberStatus, Status
+    from failover.packaged import freeze_support
     from failover.raft.timing import Timing
     from failover.settings import Settings
     from failover.state.chance import DeterministicRandom

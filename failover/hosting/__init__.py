@@ -7,6 +7,7 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
     loopback.py        opens local sockets
     save_queue.py      one server's unconfirmed saves, and their replies
     world.py           loads and captures the world, for both kinds of server
+    server/            runs in a server script's process, and uses only the modules above
     period.py          one period as host, which commits the saves
     addresses.py       chooses the IPv4 addresses of a computer
     locator.py         tracks where the host is, and when clients must reconnect
@@ -14,9 +15,10 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
     role.py            runs these parts, for both kinds of server
     coordinator.py     connects the room to an in-process server
     carrier/           carries a script's TCP and UDP traffic between the players
-    script/            runs a server script, and connects the room to it
     handle.py          `Hosting`, which the program's threads use
-    script_handle.py   its variant for a server script
+    children/          starts child processes, for the next two packages
+    client/            runs the client of `launch`
+    player/            supervises a server script from the player's process
     opening.py         the functions that open and list games
 """
 
@@ -26,7 +28,7 @@ if not _defer_imports(globals()):
     from failover.hosting.handle import Hosting, HostingEvent
     from failover.hosting.locator import HostUnavailable
     from failover.hosting.opening import list_games, open_hosting, saved_games, share_hosting
-    from failover.hosting.script.attachment import Player, ServerHost, attach
+    from failover.hosting.server.attachment import Player, ServerHost, attach
     from failover.rooms import Computer
 
 __all__ = [

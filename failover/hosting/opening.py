@@ -11,12 +11,12 @@ from typing import Any
 
 from failover import ListedGame, Surroundings, UsageError
 from failover.hosting.carrier.origins import checked_origins
+from failover.hosting.children.command import find_command
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.handle import Hosting
+from failover.hosting.player.handle import ScriptHosting
+from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole
-from failover.hosting.script.command import find_command
-from failover.hosting.script.supervisor import Supervisor
-from failover.hosting.script_handle import ScriptHosting
 from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
 from failover.rooms import Room, SavedRoom, is_tryout, list_rooms, saved_rooms
 from failover.rooms.own_server import game_class, open_async, open_in_thread, server_options

@@ -7,7 +7,7 @@ from typing import Any
 
 from failover import UsageError
 from failover.hosting import Hosting
-from failover.hosting.script.client import LaunchedClient, Permission, has_plain_input
+from failover.hosting.client.runner import LaunchedClient, Permission, has_plain_input
 from failover.rooms import is_tryout
 from failover.ui.shared_input import SharedInput
 from failover.ui.terminal import Overlay, _keyboard, _write, start_screen

@@ -10,8 +10,8 @@ from importlib import import_module
 from typing import Any, Protocol
 
 from failover.hosting import Hosting
-from failover.hosting.script.client import LaunchedClient, Permission
-from failover.hosting.script.client_command import open_page
+from failover.hosting.client.command import open_page
+from failover.hosting.client.runner import LaunchedClient, Permission
 from failover.logs import player_logger
 from failover.ui.layout import Button
 from failover.ui.overlay_view import OverlayView, tryout_name

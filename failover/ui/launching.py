@@ -8,10 +8,10 @@ from typing import Any, Protocol
 
 from failover import HostChanged, UsageError
 from failover.hosting import Hosting
-from failover.hosting.script.client import LaunchedClient, Permission
-from failover.hosting.script.client_command import ClientCommand, Page, find_client, open_page
-from failover.hosting.script.command import find_command
-from failover.hosting.script_handle import ScriptHosting
+from failover.hosting.children.command import find_command
+from failover.hosting.client.command import ClientCommand, Page, find_client, open_page
+from failover.hosting.client.runner import LaunchedClient, Permission
+from failover.hosting.player.handle import ScriptHosting
 from failover.ui.launch_terminal import TerminalScreens
 from failover.ui.launch_window import open_window
 from failover.ui.launcher import Launcher

@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from failover import Epoch, HostChanged, MemberId, Prompt, fingerprint
 from failover.hosting import Hosting
-from failover.hosting.script_handle import ScriptHosting
+from failover.hosting.player.handle import ScriptHosting
 from failover.rooms import (
     Computer,
     EventsMissed,

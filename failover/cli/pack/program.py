@@ -21,9 +21,9 @@ from pathlib import Path
 import failover
 from failover.cli.pack import licenses, working_folder
 from failover.cli.pack.servers import find_arguments
-from failover.hosting.script.command import Role, is_script, main_file, packed_name
-from failover.node.hosting import packed_server, watchdog
-from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
+from failover.hosting.children.command import Role, is_script, main_file, packed_name
+from failover.node.hosting import watchdog
+from failover.node.hosting.watchdog_command import PACKED_MARKER, SERVER_ARGUMENT, WATCHDOG_ARGUMENT
 from failover.ui.launch_window import TOOLKITS
 from failover.util.sources import PACKED_DIGESTS, file_digest, game_files
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
@@ -56,13 +56,15 @@ if os.path.exists(os.path.join(sys._MEIPASS, {working_folder.MARKER!r})):
 
 # Runs after PyInstaller's own hooks, on which the server's imports may depend. A worker process of the server or
 # the client is this executable too, and would otherwise show another start screen.
-_SERVER_SCRIPT = """\
+_SERVER_SCRIPT = f"""\
 import multiprocessing
-
-import failover_packed_server
+import sys
 
 multiprocessing.freeze_support()
-failover_packed_server.run_if_requested()
+if sys.argv[1:2] == [{SERVER_ARGUMENT!r}]:
+    from failover.hosting.server.packed import run_script
+
+    run_script()
 """
 
 # Socket.IO chooses its driver by name.
@@ -399,7 +401,6 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
     (work / "hook-engineio.py").write_text(_ENGINEIO_HOOK, encoding="ascii")
     (work / "program.spec").write_text(_SPEC, encoding="ascii")
     shutil.copy(watchdog.__file__, work / "failover_watchdog.py")
-    shutil.copy(packed_server.__file__, work / "failover_packed_server.py")
     _run([sys.executable, "-m", "PyInstaller", "--log-level=WARN", "program.spec"], work, "PyInstaller failed")
 
 

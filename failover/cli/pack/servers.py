@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from failover.hosting.script.client_command import INTERPRETERS
-from failover.hosting.script.command import Role, is_script
+from failover.hosting.children.command import Role, is_script
+from failover.hosting.client.command import INTERPRETERS
 
 DEPTH_MAX = 3
 _OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher", "launch")

@@ -10,9 +10,11 @@ import sys
 
 import psutil
 
-from failover.node.hosting import packed_server, watchdog
+from failover.node.hosting import watchdog
 
 WATCHDOG_ARGUMENT = "--failover-watchdog"
+SERVER_ARGUMENT = "--failover-server"
+"""Makes a packaged game run the module in the next argument, with the arguments after that."""
 PACKED_MARKER = "failover_packed"
 """An attribute of `sys` in programs from `failover pack`, which need no `freeze_support`."""
 _INTERPRETER_NAME = re.compile(r"(python|pypy)[0-9.]*[dtw]?(_d)?(\.exe)?", re.IGNORECASE)
@@ -20,26 +22,11 @@ _INTERPRETER_NAME = re.compile(r"(python|pypy)[0-9.]*[dtw]?(_d)?(\.exe)?", re.IG
 _has_freeze_support = False
 
 
-def freeze_support() -> None:
-    """Enable fast crash detection in a game that is packaged with PyInstaller or a similar tool.
-
-    Call this function at the top of the main script, before the script parses arguments or opens a window.
-
-    Fast crash detection (the exit notice) relies on a helper process, the watchdog. A packaged game has no
-    separate Python interpreter, so the library starts the game's own executable as the watchdog. In the watchdog
-    process, this function never returns. The same goes for the process of a server script (see `share_hosting`).
-    In every other process it returns at once.
-
-    Without this call, a packaged game has no watchdog, and a crashed host is replaced only after the usual
-    timeout. A game that is built with `failover pack` does not need the call.
-    """
-    import multiprocessing  # noqa: PLC0415  # only packaged games need it
-
+def run_watchdog_if_requested() -> None:
+    """Become the watchdog if this process was started for that. Otherwise, record that the game would do so."""
     global _has_freeze_support  # noqa: PLW0603  # a fact about the whole process
     if sys.argv[1:] == [WATCHDOG_ARGUMENT]:
         watchdog.main()
-    multiprocessing.freeze_support()  # for the workers of a server script
-    packed_server.run_if_requested()
     _has_freeze_support = True
 
 

@@ -16,6 +16,8 @@ from failover.worlds.format import ATOMS
 MISSING: Any = dataclasses.MISSING
 _HEAP_TYPE = 1 << 9
 _NATIVE_METHODS = (types.WrapperDescriptorType, types.MethodDescriptorType)
+_STORED_MODULES = {"failover.hosting.server.attachment": "failover.hosting.script.attachment"}
+"""A script can list `failover.hosting.Player`, whose stored name is part of the format, wherever it is defined."""
 
 
 def module_name(name: str) -> str:
@@ -30,7 +32,8 @@ def module_name(name: str) -> str:
 
 def stored_name(value: Any) -> str:
     """Return the name under which a class or a function is stored."""
-    return f"{module_name(getattr(value, '__module__', None) or 'builtins')}:{value.__qualname__}"
+    module = module_name(getattr(value, "__module__", None) or "builtins")
+    return f"{_STORED_MODULES.get(module, module)}:{value.__qualname__}"
 
 
 def source_name(value: Any) -> str:

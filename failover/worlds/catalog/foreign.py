@@ -1,5 +1,7 @@
-"""Codecs for the values of the standard library and pygame. A module gets them only if it is already imported."""
+"""Codecs for the values of the standard library and pygame. Those in `_OPTIONAL` need their module loaded."""
 
+import array
+import datetime
 import itertools
 import pathlib
 import random
@@ -24,6 +26,8 @@ def foreign_codecs() -> Iterator[TypeCodec]:
     yield value_codec("count", itertools.count, _count_items, itertools.count)
     yield value_codec("Path", type(pathlib.Path()), lambda value: [value.as_posix()], pathlib.Path)
     yield TypeCodec("Random", random.Random, _random_items, make=_make_random, takes_objects=False)
+    yield from _array(array)
+    yield from _datetime(datetime)
     for name, codecs_of in _OPTIONAL.items():
         if (module := sys.modules.get(name)) is not None:
             yield from codecs_of(module)
@@ -135,8 +139,6 @@ def _numbers_codec(name: str, base: Any) -> TypeCodec:
 
 
 _OPTIONAL: dict[str, Callable[[Any], Iterator[TypeCodec]]] = {
-    "array": _array,
-    "datetime": _datetime,
     "decimal": _decimal,
     "fractions": _fractions,
     "uuid": _uuid,

@@ -9,8 +9,8 @@ from contextlib import suppress
 import psutil
 import pytest
 
+from failover.hosting.player.supervisor import WAIT_S
 from failover.hosting.role import SLOW_SAVES
-from failover.hosting.script.supervisor import WAIT_S
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.network.support.homes import Router
 from tests.system.network.support.namespaces import call_inside, inside

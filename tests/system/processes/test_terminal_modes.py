@@ -12,7 +12,7 @@ from tests.support.waiting import DEADLINE_S
 
 JOB = """
 import os, signal, sys, tty
-from failover.hosting.script.terminal_modes import restoring_terminal
+from failover.hosting.client.terminal_modes import restoring_terminal
 
 if pid := os.fork():
     _, status = os.waitpid(pid, os.WUNTRACED)

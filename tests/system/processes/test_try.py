@@ -213,7 +213,7 @@ while True:
 DIGGER = """
 import socket
 from failover.hosting import share_hosting
-from failover.hosting.script import advice
+from failover.hosting.player import advice
 
 advice.STALE_S, advice.ACTIVE_SECONDS_MIN = 4, 2
 with share_hosting("org.example.dig", server="server.py") as hosting:

@@ -12,7 +12,7 @@ import threading
 from failover import FailoverError
 from failover.hosting import share_hosting
 from failover.hosting.carrier import tunnel
-from failover.hosting.script import supervisor
+from failover.hosting.player import supervisor
 
 
 def report(kind, value):

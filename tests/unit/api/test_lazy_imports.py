@@ -97,3 +97,57 @@ def test_code_needed_for_a_failover_is_loaded_right_after_opening():
 )
 def test_lazy_public_names_behave_like_the_others(script):
     run(f"import failover; {script}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("package", ["failover", "failover.rooms", "failover.hosting"])
+def test_a_package_lists_its_names_without_loading_them_and_its_classes_can_be_pickled(package):
+    run(f"""
+import pickle, sys
+import {package} as package
+assert set(package.__all__) <= set(dir(package))
+assert "trio" not in sys.modules
+from {package} import *
+classes = [value for name in package.__all__ if isinstance(value := globals()[name], type)]
+assert classes and pickle.loads(pickle.dumps(classes)) == classes
+""")
+
+
+@pytest.mark.slow
+def test_threads_can_use_different_names_at_the_same_time():
+    run("""
+import sys, threading
+from concurrent.futures import ThreadPoolExecutor
+from operator import attrgetter
+import failover
+
+sys.setswitchinterval(1e-5)
+names = "Member Member start_member rooms.Room rooms.stored rooms.Game hosting.attach hosting.Hosting".split()
+barrier = threading.Barrier(len(names))
+
+def use(name):
+    barrier.wait()
+    return attrgetter(name)(failover)
+
+with ThreadPoolExecutor(len(names)) as pool:
+    assert list(pool.map(use, names)) == list(attrgetter(*names)(failover))
+""")
+
+
+@pytest.mark.slow
+def test_a_compiled_package_imports_its_names_at_once():
+    """Nuitka gives each module this global."""
+    run("""
+import sys
+from importlib.machinery import SourceFileLoader
+
+def exec_module(loader, module, original=SourceFileLoader.exec_module):
+    if module.__name__.startswith("failover"):
+        module.__compiled__ = True
+    original(loader, module)
+
+SourceFileLoader.exec_module = exec_module
+import failover
+for package in (failover, failover.rooms, failover.hosting):
+    assert set(package.__all__) <= set(vars(package))
+""")

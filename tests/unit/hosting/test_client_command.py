@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from failover import UsageError
-from failover.hosting.script.client_command import ClientCommand, find_client
+from failover.hosting.client.command import ClientCommand, find_client
 from failover.ui import launch
 
 ADDRESS = "127.0.0.1", 4321

@@ -9,8 +9,8 @@ from unittest.mock import AsyncMock, Mock
 
 import pytest
 
-from failover.hosting.script import crashes
-from failover.hosting.script.crashes import CrashWatch
+from failover.hosting.server import crashes
+from failover.hosting.server.crashes import CrashWatch
 
 
 class ConnectionClosedError(Exception):

@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.script.client import LaunchedClient, Permission
-from failover.hosting.script.client_command import ClientCommand
+from failover.hosting.client.command import ClientCommand
+from failover.hosting.client.runner import LaunchedClient, Permission
 from failover.util.signals import Signal
 
 EXIT_AT = 10.0
@@ -42,7 +42,7 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
     async def open_process(*arguments, **options):
         yield SimpleNamespace(wait=wait)
 
-    monkeypatch.setattr("failover.hosting.script.client.open_contained", open_process)
+    monkeypatch.setattr("failover.hosting.client.runner.open_contained", open_process)
     tunnel = SimpleNamespace(is_closed=False, send=lambda frame: nursery.start_soon(answer_probe))
     client_end = SimpleNamespace(address=("127.0.0.1", 5000), tunnel=tunnel, contact_count=0, drop_count=0)
     changed = Signal()

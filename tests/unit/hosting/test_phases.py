@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from failover.hosting.script.phases import FAILURES_MAX, RECOVERED_S, START_TIMEOUT_S, Action, Facts, Life, Phase
+from failover.hosting.player.phases import FAILURES_MAX, RECOVERED_S, START_TIMEOUT_S, Action, Facts, Life, Phase
 
 STEP_S = 0.25
 

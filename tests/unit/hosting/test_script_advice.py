@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.script.advice import UNSAVED_S, Advice
-from failover.hosting.script.command import find_command
+from failover.hosting.children.command import find_command
+from failover.hosting.player.advice import UNSAVED_S, Advice
 from failover.worlds import NO_WORLD
 
 

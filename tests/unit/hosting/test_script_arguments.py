@@ -6,7 +6,7 @@ import pytest
 
 from failover import UsageError
 from failover.hosting import share_hosting
-from failover.hosting.script.messages import VARIABLE
+from failover.hosting.server.messages import VARIABLE
 
 
 @pytest.mark.parametrize(

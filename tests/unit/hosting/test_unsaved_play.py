@@ -3,7 +3,7 @@
 import pytest
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.script.advice import STALE_S, UnsavedPlay
+from failover.hosting.player.advice import STALE_S, UnsavedPlay
 
 
 def seconds_until_stale(reply, *, world=lambda second: b"world", has_requests=True):

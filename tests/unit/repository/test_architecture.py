@@ -72,8 +72,10 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.rooms.saved.rooms_folder",
         "failover.encoding.text_order",
         "failover.logs",
-        *(f"failover.hosting.script.{name}" for name in ("client", "client_command", "command.find_command")),
-        "failover.hosting.script_handle",
+        "failover.hosting.children.command.find_command",
+        "failover.hosting.client.command",
+        "failover.hosting.client.runner",
+        "failover.hosting.player.handle.ScriptHosting",
         *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
         *(f"failover.hosting.{name}" for name in failover.hosting.__all__),
     ),
@@ -99,7 +101,7 @@ WORLDS_INTERFACE = [
     f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
-WITHOUT_IO = {"failover/hosting/script/phases.py"}
+WITHOUT_IO = {"failover/hosting/player/phases.py"}
 ROOMS_FOR_HOSTING = {
     *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
     "failover.rooms.rules.type_codecs.TYPE_CODECS",
@@ -139,11 +141,11 @@ KNOW_THE_WORLD = {
         "worlds/catalog/foreign",
         "rooms/saved",
         "hosting/carrier/callers",
-        "hosting/script/attachment",
-        "hosting/script/descendants",
-        "hosting/script/listeners",
-        "hosting/script/reaper",
-        "hosting/script/reports",
+        "hosting/server/attachment",
+        "hosting/server/descendants",
+        "hosting/server/listeners",
+        "hosting/children/reaper",
+        "hosting/server/reports",
         "ui/launcher",
         "ui/launching",
         "ui/launch_window",
@@ -357,7 +359,7 @@ def test_every_public_name_is_documented():
         ("failover/hosting/period.py", "from failover import rooms\nrooms.tryout.is_tryout()"),
         ("failover/hosting/period.py", "self.host.state.room"),
         ("failover/hosting/handle.py", "self._room._link"),
-        ("failover/hosting/script/phases.py", "import trio"),
+        ("failover/hosting/player/phases.py", "import trio"),
         ("failover/worlds/codec.py", "from failover.rooms.game import Game"),
         ("failover/worlds/codec.py", "from failover.machines.coding import DEPTH_MAX"),
         ("failover/rooms/room.py", "from failover.machines.coding import DEPTH_MAX"),

@@ -1,6 +1,7 @@
 """Packages are layered: each may import only from lower layers. Type-only imports count, too."""
 
 import ast
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -12,8 +13,8 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files util events encoding raft storage net state settings messages"
-    " node member member_thread witness __init__ machines http worlds rooms hosting ui testing service sidecar"
-    " cli __main__",
+    " node member member_thread witness __init__ machines http worlds rooms hosting packaged ui testing"
+    " service sidecar cli __main__",
     "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
     " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
     " peer peers",
@@ -27,13 +28,14 @@ ORDERS = {
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests progress_mark salvage saved session tryout_folder tryout opening"
     " own_server local __init__",
-    "failover.hosting": "loopback save_queue world period addresses locator availability role coordinator"
-    " carrier script handle script_handle opening __init__",
+    "failover.hosting": "loopback save_queue world server period addresses locator availability role coordinator"
+    " carrier handle children client player opening __init__",
     "failover.hosting.carrier": "packets outbox channel pipe tunnel callers origins client_end ports"
     " server_end __init__",
-    "failover.hosting.script": "startup messages reports crashes listeners descendants attachment command reaper"
-    " containment output terminal_modes process server dialer phases readiness advice ending browser"
-    " client_command client supervisor __init__",
+    "failover.hosting.server": "messages reports startup packed crashes listeners descendants attachment",
+    "failover.hosting.children": "command reaper containment output",
+    "failover.hosting.client": "terminal_modes browser command runner",
+    "failover.hosting.player": "process server dialer phases readiness advice ending supervisor handle",
     "failover.ui": "launcher start_model overlay_model transcript shared_input terminal theme layout screen"
     " start_view overlay_view pygame pyglet_keyboard pyglet launch_terminal launch_window launching __init__",
     "failover.testing": "checkers linearizability determinism checked simulation __init__",
@@ -55,8 +57,10 @@ def modules() -> dict[str, Path]:
 
 
 MODULES = modules()
-SHORTCUTS = {("failover", "failover.rooms"), ("failover", "failover.hosting")}
-"""The only upward imports. The top package offers these as lazy attributes, and does not use them itself."""
+SHORTCUTS = {("failover", "failover.rooms"), ("failover", "failover.hosting"), ("failover", "failover.packaged")}
+"""The only upward imports. The top package offers these, or their names, lazily, and does not use them itself."""
+DYNAMIC_IMPORT = re.compile(r"importlib|__import__|runpy|pkgutil")
+"""In a file that can load a module by name, each string that names one counts as an import."""
 
 
 def imports(name: str, source: str) -> Iterator[str]:
@@ -65,9 +69,12 @@ def imports(name: str, source: str) -> Iterator[str]:
 
 
 def imported_modules(source: str) -> Iterator[str]:
+    is_dynamic = DYNAMIC_IMPORT.search(source)
     for node in walk(parse(source)):
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names if alias.name in MODULES)
+        elif isinstance(node, ast.Constant) and node.value in MODULES and "." in node.value and is_dynamic:
+            yield node.value
         elif isinstance(node, ast.ImportFrom) and node.module in MODULES:
             for alias in node.names:
                 full = f"{node.module}.{alias.name}"
@@ -97,6 +104,13 @@ def upward(name: str, source: str) -> list[str]:
 
 def test_no_module_imports_from_a_higher_layer():
     assert [each for name, path in MODULES.items() for each in upward(name, path.read_text("utf-8"))] == []
+
+
+def test_node_runs_no_module_by_name():
+    """A name from the command line could lead to a higher layer without appearing in the source."""
+    sources = {name: path.read_text("utf-8") for name, path in MODULES.items() if name.startswith("failover.node")}
+    assert sources
+    assert [name for name, source in sources.items() if "runpy" in source] == []
 
 
 @pytest.mark.parametrize("package", ORDERS)
@@ -162,6 +176,10 @@ def test_type_only_and_function_level_imports_count_toward_a_cycle(prefix):
         ("failover.net.peers", "import failover.node.node"),
         ("failover.net.crypto.channel", "def f():\n    from failover.net.peers import Peers"),
         ("failover.node.bootstrap.join_client", "from failover.node import hosting"),
+        ("failover.node.hosting.host", "importlib.import_module('failover.hosting.server.reports')"),
+        ("failover.node.hosting.host", "NAME = 'failover.rooms'\nrunpy.run_module(NAME)"),
+        ("failover.hosting.server.attachment", "from failover.hosting.player.phases import Phase"),
+        ("failover.hosting.client.runner", "from failover.hosting.player.phases import Phase"),
         ("demo_game.rules.land", "from demo_game.table.table import Table"),
     ],
 )

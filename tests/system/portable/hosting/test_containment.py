@@ -6,7 +6,7 @@ import sys
 import psutil
 import trio
 
-from failover.hosting.script.containment import open_contained
+from failover.hosting.children.containment import open_contained
 from tests.support.waiting import until
 from tests.system.support.script_game import wait_until_gone
 

@@ -5,7 +5,7 @@ import signal
 import sys
 import traceback
 
-from failover.hosting.script.supervisor import Supervisor
+from failover.hosting.player.supervisor import Supervisor
 
 start_server = Supervisor._start_server
 

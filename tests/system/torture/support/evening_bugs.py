@@ -8,10 +8,10 @@ from dataclasses import dataclass, replace
 
 import trio
 
+from failover.hosting.player.process import ScriptProcess
+from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.save_queue import SaveQueue
-from failover.hosting.script.messages import Start
-from failover.hosting.script.process import ScriptProcess
-from failover.hosting.script.supervisor import Supervisor
+from failover.hosting.server.messages import Start
 from failover.rooms import Room
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.player.requests import KeyedRequest

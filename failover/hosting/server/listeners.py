@@ -1,4 +1,4 @@
-"""In the server's process: inspects the script's sockets. Connecting to them would look like a player."""
+"""Inspects the script's sockets. Connecting to them would look like a player."""
 
 import gc
 import ipaddress
@@ -15,8 +15,8 @@ from weakref import WeakKeyDictionary, WeakSet
 
 import psutil
 
-from failover.hosting.script.crashes import CrashWatch
-from failover.hosting.script.messages import Failed, Mistake
+from failover.hosting.server.crashes import CrashWatch
+from failover.hosting.server.messages import Failed, Mistake
 
 LISTEN_POLL_S = 0.003
 ASSUMED_LISTENING_S = 0.2

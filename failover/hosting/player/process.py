@@ -11,10 +11,11 @@ from typing import NoReturn
 
 import trio
 
+from failover.hosting.children import output
+from failover.hosting.children.command import Command
+from failover.hosting.children.containment import open_contained
 from failover.hosting.loopback import LOOPBACK
-from failover.hosting.script import messages, output
-from failover.hosting.script.command import Command
-from failover.hosting.script.containment import open_contained
+from failover.hosting.server import messages
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.worlds import Loss
@@ -23,8 +24,8 @@ SECRET_TIMEOUT_S = 10.0
 ACCEPT_RETRY_S = 0.01
 LAST_MESSAGES_S = 2.0
 """How long the messages of a process that has exited are read, if a descendant keeps its connection open."""
-STARTUP_FOLDER = Path(__file__).with_name("startup")
-BREAKPOINT_HOOK = "failover.hosting.script.reports.skip_breakpoint"
+STARTUP_FOLDER = Path(messages.__file__).with_name("startup")
+BREAKPOINT_HOOK = "failover.hosting.server.reports.skip_breakpoint"
 
 
 @ki_protected

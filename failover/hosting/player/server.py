@@ -12,9 +12,9 @@ from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
+from failover.hosting.player.process import ScriptProcess
 from failover.hosting.save_queue import Save
-from failover.hosting.script import messages
-from failover.hosting.script.process import ScriptProcess
+from failover.hosting.server import messages
 from failover.node.member_internals import HostInternals, MemberInternals
 from failover.rooms.own_server import ServerLink
 from failover.util.signals import Signal

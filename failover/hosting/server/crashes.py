@@ -1,4 +1,4 @@
-"""In the server's process: notices the uncaught exceptions that stop the game, but not always the process.
+"""Notices the uncaught exceptions that stop the game, but not always the process.
 
 In many servers, a player's thread or task ends with an exception whenever that player disconnects. Those must not
 end the server, so only these count:

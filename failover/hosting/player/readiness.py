@@ -5,9 +5,9 @@ from contextlib import suppress
 import trio
 
 from failover import WrongVersion
-from failover.hosting.script.command import Command
-from failover.hosting.script.phases import Life, Phase
-from failover.hosting.script.process import ScriptProcess
+from failover.hosting.children.command import Command
+from failover.hosting.player.phases import Life, Phase
+from failover.hosting.player.process import ScriptProcess
 from failover.rooms.own_server import Ability, ServerLink, Status
 from failover.util.trio_tools import ki_protected
 from failover.worlds import NO_WORLD, Loss, SavedWorld, WorldCodec, unseal_untrusted

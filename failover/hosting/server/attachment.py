@@ -1,4 +1,4 @@
-"""In the server's process: `attach`, and the connection to the player's process."""
+"""`attach`, and the connection to the player's process."""
 
 import atexit
 import math
@@ -17,9 +17,9 @@ from failover import UsageError, WrongVersion
 from failover.encoding.displayed_text import displayed_title
 from failover.hosting.loopback import LOOPBACK, bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
-from failover.hosting.script import listeners, messages, reports
-from failover.hosting.script.crashes import CrashWatch
-from failover.hosting.script.descendants import (
+from failover.hosting.server import listeners, messages, reports
+from failover.hosting.server.crashes import CrashWatch
+from failover.hosting.server.descendants import (
     Descendant,
     find_parent_setting,
     is_importing_main,

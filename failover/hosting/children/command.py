@@ -12,9 +12,8 @@ from types import ModuleType
 from typing import Literal
 
 from failover import UsageError
-from failover.hosting.script.messages import VARIABLE
-from failover.node.hosting.packed_server import SERVER_ARGUMENT
-from failover.node.hosting.watchdog_command import is_packed, packed_executable
+from failover.hosting.server.messages import VARIABLE
+from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, is_packed, packed_executable
 from failover.util.sources import file_digest, packed_digest
 
 Role = Literal["server", "client"]

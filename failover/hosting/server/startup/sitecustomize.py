@@ -13,7 +13,7 @@ from types import TracebackType
 def _report_uncaught(kind: type[BaseException], error: BaseException, frames: TracebackType | None) -> None:
     try:
         if os.getpid() == _script_pid:
-            import_module("failover.hosting.script.reports").report_early_crash(error)
+            import_module("failover.hosting.server.reports").report_early_crash(error)
     finally:
         _previous_hook(kind, error, frames)
 

@@ -5,10 +5,10 @@ import re
 from collections import deque
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.script.command import Command
-from failover.hosting.script.output import log_for_author
-from failover.hosting.script.phases import FAILURES_MAX
-from failover.hosting.script.server import Server
+from failover.hosting.children.command import Command
+from failover.hosting.children.output import log_for_author
+from failover.hosting.player.phases import FAILURES_MAX
+from failover.hosting.player.server import Server
 from failover.rooms import is_tryout
 from failover.worlds import NO_WORLD
 

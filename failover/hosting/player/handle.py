@@ -4,12 +4,12 @@ from dataclasses import replace
 from typing import Any, NoReturn
 
 from failover import Epoch, HostChanged, Prompt, UsageError, fingerprint
+from failover.hosting.client.command import ClientCommand
+from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
+from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole, Notice
-from failover.hosting.script.client import LaunchedClient
-from failover.hosting.script.client_command import ClientCommand
-from failover.hosting.script.supervisor import Supervisor
 from failover.hosting.world import Keeper
 from failover.node.member_internals import MemberInternals
 from failover.rooms import Reply, Room, RoomClosed

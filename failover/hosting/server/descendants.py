@@ -17,9 +17,9 @@ from typing import NoReturn
 import psutil
 
 from failover import UsageError
-from failover.hosting.script import messages
-from failover.hosting.script.listeners import ONE_PROCESS, own_ports
-from failover.hosting.script.reports import log_failed_call, report_failure
+from failover.hosting.server import messages
+from failover.hosting.server.listeners import ONE_PROCESS, own_ports
+from failover.hosting.server.reports import log_failed_call, report_failure
 
 IMPORT_POLL_S = 0.005
 PORT_CHECK_S = 1.0

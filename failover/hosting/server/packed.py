@@ -1,22 +1,17 @@
 """Runs a server script, or the client of `launch`, in a packaged game's executable.
 
-`failover pack` copies this file into the game, so that the script can start before the library is imported.
+As under `python server.py`, the script must start before anything is imported that gevent or eventlet patches.
 """
 
-import importlib
 import io
 import os
 import runpy
 import sys
-
-SERVER_ARGUMENT = "--failover-server"
-"""Makes a packaged game run the module in the next argument, with the arguments after that."""
+from typing import NoReturn
 
 
-def run_if_requested() -> None:
-    """Run the script and exit, if this process was started for that."""
-    if sys.argv[1:2] != [SERVER_ARGUMENT]:
-        return
+def run_script() -> NoReturn:
+    """Run the module that follows `SERVER_ARGUMENT` on the command line, and exit."""
     module = sys.argv[2]
     del sys.argv[1:3]
     encoding = os.environ.get("PYTHONIOENCODING", "").partition(":")[0] or None
@@ -26,6 +21,8 @@ def run_if_requested() -> None:
     try:
         runpy.run_module(module, run_name="__main__", alter_sys=True)
     except Exception as error:  # a windowed build would show a message box, and keep running
-        importlib.import_module("failover.hosting.script.reports").report_early_crash(error)
+        from failover.hosting.server import reports  # noqa: PLC0415
+
+        reports.report_early_crash(error)
         raise
     sys.exit()

@@ -11,8 +11,8 @@ from pathlib import PureWindowsPath
 from urllib.parse import quote
 
 from failover import UsageError
-from failover.hosting.script import browser
-from failover.hosting.script.command import find_command, helper_arguments, is_script, search_paths
+from failover.hosting.children.command import find_command, helper_arguments, is_script, search_paths
+from failover.hosting.client import browser
 from failover.node.hosting.watchdog_command import is_packed
 
 EXAMPLES = '["board.py", "{host}", "{port}"] or "http://{host}:{port}"'

@@ -1,4 +1,4 @@
-"""In the script's processes: describes a failure or a `breakpoint()` to the author, with the script's line."""
+"""Describes a failure or a `breakpoint()` to the author, with the script's line."""
 
 import os
 import socket
@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from failover.hosting.loopback import LOOPBACK
-from failover.hosting.script import messages
+from failover.hosting.server import messages
 from failover.logs import player_logger
 from failover.worlds.failures import describe
 

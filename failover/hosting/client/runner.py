@@ -21,10 +21,10 @@ import trio
 from failover import Choice, Prompt
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
-from failover.hosting.script import output
-from failover.hosting.script.client_command import ClientCommand
-from failover.hosting.script.containment import open_contained
-from failover.hosting.script.terminal_modes import restoring_terminal
+from failover.hosting.children import output
+from failover.hosting.children.containment import open_contained
+from failover.hosting.client.command import ClientCommand
+from failover.hosting.client.terminal_modes import restoring_terminal
 from failover.rooms import Reply
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery

@@ -12,7 +12,7 @@ from failover import MemberId
 from failover.hosting.availability import STEP_S
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.tunnel import RemoteTunnel
-from failover.hosting.script.server import Server
+from failover.hosting.player.server import Server
 from failover.node.member_internals import MemberInternals
 from failover.rooms.own_server import Ability, ServerLink
 

@@ -14,21 +14,21 @@ from failover.hosting.availability import STEP_S, host_problem, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
+from failover.hosting.children.command import Command
+from failover.hosting.client.command import ClientCommand
+from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
+from failover.hosting.player.advice import Advice
+from failover.hosting.player.dialer import Dialer
+from failover.hosting.player.ending import LAGGING_S, SILENT_S, Ending
+from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
+from failover.hosting.player.process import ScriptProcess
+from failover.hosting.player.readiness import Readiness
+from failover.hosting.player.server import Server
 from failover.hosting.role import SLOW_SAVES, HostRole, Notice
-from failover.hosting.script import messages
-from failover.hosting.script.advice import Advice
-from failover.hosting.script.client import LaunchedClient
-from failover.hosting.script.client_command import ClientCommand
-from failover.hosting.script.command import Command
-from failover.hosting.script.dialer import Dialer
-from failover.hosting.script.ending import LAGGING_S, SILENT_S, Ending
-from failover.hosting.script.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
-from failover.hosting.script.process import ScriptProcess
-from failover.hosting.script.readiness import Readiness
-from failover.hosting.script.server import Server
+from failover.hosting.server import messages
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals, MemberInternals
 from failover.rooms import InvalidMove, Player, Reply

@@ -96,8 +96,8 @@ else:
     import itertools
     import signal
 
-    from failover.hosting.script import reaper
-    from failover.hosting.script.command import helper_arguments
+    from failover.hosting.children import reaper
+    from failover.hosting.children.command import helper_arguments
 
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""

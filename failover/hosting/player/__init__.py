@@ -1,0 +1,16 @@
+"""Runs in the player's process, and supervises the game's server script as a child process.
+
+Every player keeps a *standby*: a process that has run the script up to `attach`. The host turns its standby into
+the server, as `phases` explains. A client's tunnel leads to the server that the log names, so a connection never
+outlasts its server. Each module imports only those above it:
+
+    process.py      one run of the script
+    server.py       a process that has become the server, with its saves and connections
+    dialer.py       keeps this player's tunnel pointed at the current server
+    phases.py       decides when to start, hold and end a server
+    readiness.py    finds out in advance whether this computer could serve
+    advice.py       logs failures and common mistakes, once each
+    ending.py       decides how a game winds down once the script has ended it
+    supervisor.py   executes those decisions, and explains every wait
+    handle.py       the variant of `Hosting` for a server script
+"""
