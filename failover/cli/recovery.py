@@ -141,13 +141,11 @@ def recover(file: Path, at: str | None, yes: bool, accept_loss: bool) -> None:
         "command runs in both halves."
     )
     if plan["ahead"]:
-        extent = f", up to log index {plan['ahead_log_index']}" if "ahead_log_index" in plan else ""
-        click.echo(f"- {' and '.join(plan['ahead'])} will rejoin and give up later writes{extent}.")
+        ahead = " and ".join(plan["ahead"])
+        click.echo(f"- {ahead} will rejoin and give up later writes, up to log index {plan['ahead_log_index']}.")
     if not yes:
         click.confirm("Are the missing machines off for good?", abort=True)
-    path = "/recover?accept_loss=true" if accept_loss else "/recover"
-    if accept_loss and "plan" in plan:  # a member with an older library has no such field
-        path += f"&plan={plan['plan']}"
+    path = f"/recover?accept_loss=true&plan={plan['plan']}" if accept_loss else "/recover"
     done = json.loads(client.fetch("POST", path, b""))
     if not done["has_host"]:
         raise click.ClickException(f"{name} is continuing alone, but is not the host yet; check its log and disk")

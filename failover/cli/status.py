@@ -46,19 +46,14 @@ def status(file: Path, at: str | None, as_json: bool, strict: bool) -> None:
 
 
 def _assess_without_reports(report: dict[str, Any]) -> dict[str, Any]:
-    """Assess a member of an earlier release, or one that is embedded in a program. Neither reports on commands."""
+    """Assess a member that is embedded in a program, and therefore reports no service."""
     host = next((each["name"] for each in report["members"] if each["is_host"]), None)
     return {
         "name": "cluster",
         "is_up": host is not None,
         "summary": "down: there is no host" if host is None else f"{host} is the host",
-        "warnings": [f"{each['name']} is down" for each in report["members"] if _is_down(report, each)],
+        "warnings": [f"{each['name']} is down" for each in report["members"] if not each["is_connected"]],
     }
-
-
-def _is_down(report: dict[str, Any], member: dict[str, Any]) -> bool:
-    # In earlier releases, a follower lists the other followers as disconnected whenever they are idle.
-    return not member["is_connected"] and ("relay" in report or report["host"] in (None, report["member"]))
 
 
 def _print(report: dict[str, Any], service: dict[str, Any]) -> None:
@@ -75,16 +70,16 @@ def _print(report: dict[str, Any], service: dict[str, Any]) -> None:
     headings = ["machine", "address", "role", *(["command", "restarts", "last check"] if commands else [])]
     table = Table(*headings, box=box.SIMPLE_HEAD, pad_edge=False)
     for member in members:
-        cells = [member["name"], (member["link"] or {}).get("address", "(queried)"), _role(report, member)]
+        cells = [member["name"], (member["link"] or {}).get("address", "(queried)"), _role(member)]
         cells += _command_cells(member.get("command")) if commands else []
-        table.add_row(*map(Text, map(displayed_name, cells)), style="red" if _is_down(report, member) else "")
+        table.add_row(*map(Text, map(displayed_name, cells)), style="" if member["is_connected"] else "red")
     console.print(table)
     for warning in service["warnings"]:
         print_line(f"warning: {warning}", "yellow")
 
 
-def _role(report: dict[str, Any], member: dict[str, Any]) -> str:
-    if _is_down(report, member):
+def _role(member: dict[str, Any]) -> str:
+    if not member["is_connected"]:
         return "down" if member.get("down_s") is None else f"down for {_duration(member['down_s'])}"
     return "host" if member["is_host"] else str(member["kind"])
 

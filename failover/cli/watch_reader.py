@@ -35,8 +35,6 @@ class WatchReader:
                 case "reset":
                     unconfirmed = set(self._etags)
                 case "present":
-                    if "id" not in fields:  # a member of an earlier release, which ignores Last-Event-ID
-                        self._last_id = ""
                     for key in sorted(unconfirmed):
                         del self._etags[key]
                         yield {"key": key, "value": None}

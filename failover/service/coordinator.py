@@ -184,7 +184,7 @@ class Coordinator:
         machine to hand over to.
         """
         host = self.member.status().host
-        if host is None or self.report_of(host) is None:  # a host of an earlier release takes no orders
+        if host is None or self.report_of(host) is None:  # a host that is embedded in a program takes no orders
             await self.member.hand_over(to)
         else:
             await self._order(Order(_new_order_id(), True, to))
@@ -205,7 +205,7 @@ class Coordinator:
         try:
             await self._order(Order(_new_order_id(), True, is_removal=True))
         except failover.NotHost, failover.Refused:
-            return  # the host has failed or changed, or runs an earlier release; that must not block its removal
+            return  # the host has failed or changed, which must not block its removal
         while self.member.status().host == member and (report := self.report_of(member)) is not None:
             if report.state == STOPPED:
                 return
@@ -224,7 +224,7 @@ class Coordinator:
         finally:
             refusal = self._answers.pop(order.id)
         if refusal is None:
-            raise failover.NotHost("the host did not respond; it may have failed, or run an earlier release")
+            raise failover.NotHost("the host did not respond; it may have failed, or be embedded in a program")
         if refusal:
             raise failover.NotHost(refusal) if refusal == NOT_HOSTING else failover.Refused(refusal)
 
@@ -275,7 +275,7 @@ class Coordinator:
     def _successors(self) -> list[failover.MemberId]:
         """Return the machines to which this host may hand over, best first.
 
-        A machine without a report runs an earlier release, and is assumed to be able to run the command.
+        A member without a report, such as one that is embedded in a program, is assumed to be able to host.
         """
         status = self.member.status()
         ranks = {member: rank for rank, member in enumerate(status.next_hosts)}

@@ -56,7 +56,7 @@ class Order:
     to: bytes | None = None
     """The member ID of the new host, or None to let the host choose."""
     is_removal: bool = False
-    """Whether the host is about to be removed. A host of an earlier release ignores this, and hands over."""
+    """Whether the host is about to be removed."""
 
 
 @dataclass(frozen=True, slots=True)

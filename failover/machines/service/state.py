@@ -52,7 +52,7 @@ TOPICS_SIZE_MAX = 1024 * 1024
 PAUSED = "\0paused"
 """The service is paused while the topic list contains this name, which HTTP clients cannot use for a topic.
 
-A separate component of the state machine would change its digest, which members of earlier releases compare.
+A separate component of the state machine would change its digest, which members of release 0.7.0 compare.
 """
 
 _FORMAT = b"failover service 1\n"

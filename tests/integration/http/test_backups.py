@@ -159,9 +159,8 @@ def test_an_interrupted_download_leaves_the_previous_backup_intact(run, tmp_path
         ({}, (), "y\n", ["/recover"]),
         ({"entries_lost": 2}, ("--yes",), None, []),
         ({"ahead": ["ben"]}, ("--yes",), None, []),
-        ({"entries_lost": 2, "ahead": ["ben"]}, ("--yes", "--accept-loss"), None, ["/recover?accept_loss=true"]),
         (
-            {"ahead": ["ben"], "plan": "1f"},
+            {"entries_lost": 2, "ahead": ["ben"]},
             ("--yes", "--accept-loss"),
             None,
             ["/recover?accept_loss=true&plan=1f"],
@@ -174,6 +173,7 @@ def test_recover_acts_only_after_the_risk_is_confirmed(run, monkeypatch, loss, a
     def fetch(method, path, body=None):
         posts.extend([path] if method == "POST" else [])
         plan = {"name": "ann", "last_log_index": 9, "entries_lost": 0, "left_behind": [], "ahead": []}
+        plan |= {"ahead_log_index": 11, "plan": "1f"}
         return json.dumps(plan | loss | {"has_host": bool(posts)})
 
     monkeypatch.setattr(recovery, "Client", lambda *_, **__: SimpleNamespace(fetch=fetch))

@@ -86,20 +86,15 @@ async def test_closed_watches_free_their_slots(world):
             await (await start_watch(server))[0].stream.aclose()
 
 
-@pytest.mark.parametrize(
-    ("reset", "event_id"),
-    [("event: reset\ndata: {}\n\n", "id: 7\n"), ("", "")],
-    ids=["current", "earlier release"],
-)
-def test_the_watch_command_reports_only_the_differences_after_a_reset(reset, event_id):
+def test_the_watch_command_reports_only_the_differences_after_a_reset():
     def stream(start, **etags):
         entries = "".join(f'data: {{"key": "{key}", "etag": "{tag}"}}\n\n' for key, tag in etags.items())
-        return f"{start}{entries}event: present\n{event_id}data: {{}}\n\n".encode().splitlines(keepends=True)
+        return f"{start}{entries}event: present\nid: 7\ndata: {{}}\n\n".encode().splitlines(keepends=True)
 
     reader = WatchReader()
     assert len(list(reader.read(stream("", same=1, changed=1, deleted=1)))) == 3
-    assert reader.resume_headers() == ({"Last-Event-ID": "7"} if event_id else {})
-    assert list(reader.read(stream(reset, same=1, changed=2))) == [
+    assert reader.resume_headers() == {"Last-Event-ID": "7"}
+    assert list(reader.read(stream("event: reset\ndata: {}\n\n", same=1, changed=2))) == [
         {"key": "changed", "etag": "2"},
         {"key": "deleted", "value": None},
     ]

@@ -1,4 +1,4 @@
-"""`failover status` has exit statuses that scripts can rely on, whichever release it queries."""
+"""`failover status` has exit statuses that scripts can rely on."""
 
 import json
 
@@ -44,8 +44,8 @@ def test_the_exit_status_reflects_the_service(status, is_up, warnings, options, 
     assert all(text in result.output for text in ["a summary", *warnings])
 
 
-def test_a_member_of_an_earlier_release_is_judged_by_whether_it_knows_a_host(status):
+def test_an_embedded_member_is_judged_by_whether_it_knows_a_host(status):
     assert status({"host": None, "members": [member("ann")]}).exit_code == 3
-    # Such a follower lists idle followers as disconnected, so that is no reason for a warning.
     members = [member("ann"), member("ben", is_host=True), member("cleo", is_connected=False)]
-    assert status({"members": members}, "--strict").exit_code == 0
+    assert status({"members": members}).exit_code == 0
+    assert "warning: cleo is down" in status({"members": members}).output

@@ -134,7 +134,7 @@ function bestStatus() { // prefer the host's status, which has the best informat
 }
 
 // Only `failover run` and `failover member` report `service`, and each member's `command` and `down_s`. These
-// fields are missing if the member is embedded in a Python program or runs an earlier release.
+// fields are missing if the member is embedded in a Python program.
 function show() {
   const status = bestStatus();
   document.body.classList.toggle("outdated", !status);
@@ -153,10 +153,10 @@ function show() {
   const isUp = status.service?.is_up ?? Boolean(host);
   const needsAttention = warnings.length > 0 || status.service?.is_paused;
   showHeadline(!isUp || otherCluster ? "bad" : needsAttention ? "warn" : "good", ...headlineOf(status, host));
-  const online = members.filter((member) => !isDown(status, member)).length;
+  const online = members.filter((member) => member.is_connected).length;
   const spare = status.failures_survived;
   setText("#detail", [
-    canSeeAll(status) ? `${online} of ${count(members.length, "machine")} online` : count(members.length, "machine"),
+    `${online} of ${count(members.length, "machine")} online`,
     ...(host && spare !== null ? [spare > 0 ? `can lose ${count(spare, "machine")}` : "cannot lose a machine"] : []),
     `as seen by ${status.name}`,
   ].join(" · "));
@@ -202,7 +202,7 @@ function headlineOf({ service }, host) { // returns the headline, and optionally
 function warningsOf(status, members) { // the pause and a second cluster have banners of their own
   const warnings = status.service?.warnings ?? [
     ...(status.trouble ? [`${status.name} cannot write to its storage: ${status.trouble}`] : []),
-    ...members.filter((member) => isDown(status, member)).map((member) => `${member.name} is down`),
+    ...members.filter((member) => !member.is_connected).map((member) => `${member.name} is down`),
     ...(status.host && status.failures_survived === 0 ? ["the cluster would not survive the loss of a machine"] : []),
   ];
   return [
@@ -257,17 +257,12 @@ function showCommand(status, members, host) {
 
 // --- machines ---
 
-// In earlier releases, which lack `other_cluster`, a follower lists the other followers as disconnected whenever they
-// are idle.
-const canSeeAll = (status) => "other_cluster" in status || [null, status.member].includes(status.host);
-const isDown = (status, member) => !member.is_connected && (canSeeAll(status) || member.is_host);
-
 function memberRow(status, member) {
   const name = make("td", make("b", member.name, { title: member.member }));
   name.append(make("small", addressOf(status, member)));
   const actions = make("td", "", { className: "actions" });
   actions.append(...memberButtons(status, member));
-  const row = make("tr", "", { className: isDown(status, member) ? "down" : "" });
+  const row = make("tr", "", { className: member.is_connected ? "" : "down" });
   row.append(name, make("td", roleLabel(status, member)), commandCell(status, member), actions);
   return row;
 }
@@ -280,7 +275,7 @@ function addressOf(status, member) { // a member reports the address of every me
 }
 
 function roleLabel(status, member) {
-  if (isDown(status, member)) return make("b", member.down_s == null ? "down" : `down for ${duration(member.down_s)}`);
+  if (!member.is_connected) return make("b", member.down_s == null ? "down" : `down for ${duration(member.down_s)}`);
   if (member.is_host) return make("span", "host", { className: "host" });
   if (member.kind === "witness") return "witness";
   if (!member.votes) return "online, no vote";
@@ -291,13 +286,13 @@ function roleLabel(status, member) {
 
 function canTakeOver(status, member) {
   const lacksCommand = hasCommands(status) && ["no command", "failed"].includes(member.command?.state);
-  return !member.is_host && member.votes && member.kind === "voter" && !isDown(status, member) && !lacksCommand;
+  return !member.is_host && member.votes && member.kind === "voter" && member.is_connected && !lacksCommand;
 }
 
 function commandCell(status, member) {
   const cell = make("td", "", { className: "command" });
   const report = member.command;
-  if (isDown(status, member)) return cell;
+  if (!member.is_connected) return cell;
   if (!report?.command) {
     cell.append(make("span", report ? "no command" : "not reported", { className: "quiet" }));
     return cell;
@@ -327,7 +322,7 @@ function memberButtons(status, member) {
     buttons.push(button("Stop", target, () => confirmAction(`Stop ${name}?`, text, "Stop", stop), "danger"));
   } else if (base !== undefined && canStart) {
     buttons.push(button("Start", target, () => post("/start", `Starting ${name}`, base), "accent"));
-  } else if (status.host && isDown(status, member)) {
+  } else if (status.host && !member.is_connected) {
     const remove = () => post(`/members/${id}/remove`, `${name} was removed`);
     const text = "It can rejoin only as a new member.";
     const confirm = () => confirmAction(`Remove ${name} permanently?`, text, "Remove", remove);
@@ -348,7 +343,7 @@ function showChanges(status) {
       "handed over": before ? `${before} handed over to ${name}` : `${name} took over`,
       "silent": `${before ?? "The host"} timed out, ${name} took over`,
       "crashed": `${before ?? "The host"} crashed, ${name} took over`,
-    }[event.cause || event.reason]; // older members report no cause
+    }[event.cause];
     const line = make("li");
     line.append(make("time", clock(new Date(Date.now() - ago_s * 1000))), make("span", text));
     if (event.reason !== "founded") line.append(bar(event, longest));
@@ -370,7 +365,7 @@ function bar(event, longest) {
 
 // --- administrative actions, which require the token ---
 
-// Prefer the member whose status is displayed. Another one may run an earlier release, or be cut off from the host.
+// Prefer the member whose status is displayed. Another one may be cut off from the host.
 const shownBase = () => bases.find((base) => statuses.get(base) === bestStatus()) ?? bases[0];
 
 let messageTimer;
