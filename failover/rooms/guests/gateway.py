@@ -182,7 +182,6 @@ class Gateway:
                 "title": self._reporter.title,
                 **report.members(room),
                 "own_addresses": [each.removeprefix(SECURE) for each in room.gateways.get(self._member.id, ())],
-                "former_names": [],  # the clients of 0.3.0 expect this field
             }
         )
 
@@ -219,7 +218,7 @@ class Gateway:
         guest_id = (await self._authenticate(body, client, "poll")).id
         confirmed = fields.optional_count(body, "confirmed") or 0
         if (revision or 0) > self._member.state.room.revision or self._lacks_call(guest_id, confirmed):
-            # An older client relies on getting a state whenever it does not wait.
+            # The protocol promises a state to a client that neither waits nor sends `confirmed`.
             accepts_heartbeat = "confirmed" in body or fields.typed(body, "wait", bool, True)
             if self._link.connectivity.paused and accepts_heartbeat:
                 await trio.sleep(HEARTBEAT_S)  # the guest keeps its newer state, but must learn of the pause

@@ -42,7 +42,7 @@ room.send("say", { word: "two" });
 """
 REJECT_A_RETRY = """
 const realFetch = fetch;
-const replies = [Response.error(), Response.json({ rejected: arguments[0] })];
+const replies = [Response.error(), Response.json({ rejected: arguments[0], is_other_copy: true })];
 window.fetch = (url, options) => (url.endsWith("call") ? replies.shift() : realFetch(url, options));
 return room.send("say", { word: "one" }).catch((error) => error.message);
 """
@@ -166,7 +166,7 @@ def test_a_page_ignores_a_fragment_that_is_malformed_or_for_another_seat(game, b
         assert browser.run("return requests.filter((each) => each.confirmed || each.basis === '%')") == []
 
 
-def test_a_retry_that_an_older_member_rejects_as_outdated_may_have_counted(game, browser):
+def test_a_retry_that_another_copy_rejects_may_have_counted(game, browser):
     with create_room(game, name="TV", plays=False) as room:
         play(browser, room)
         assert "may have counted" in browser.run(REJECT_A_RETRY, OUTDATED)

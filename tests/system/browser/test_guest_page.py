@@ -183,10 +183,10 @@ def test_a_pause_and_a_lost_connection_each_show_a_banner(phone, open_room):
     phone.join(room.url, "Ben")
     phone.browser.run(  # a real pause needs a second computer that freezes
         "const json = Response.prototype.json; Response.prototype.json = async function () {"
-        "return {...await json.call(this), is_paused: true, missing: ['Cleo'], interruption: window.why} }"
+        "return {...await json.call(this), is_paused: true, missing: ['Cleo'], interruption: window.why ?? ''} }"
     )
     room.ready()
-    phone.browser.until_text("#banner", "Paused. Waiting for Cleo.")  # as from an older library
+    phone.browser.until_text("#banner", "Paused. Waiting for Cleo.")
     phone.browser.run("window.why = 'The game has split: <b>Cleo</b>'")
     phone.browser.until_text("#banner", "The game has split: <b>Cleo</b>")
     room.close()

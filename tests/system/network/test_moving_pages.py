@@ -15,7 +15,7 @@ from tests.system.network.support.evening import Evening
 from tests.system.network.support.namespaces import call_inside, inside, run
 from tests.tools.benchmarks.comparison import extract
 
-RELEASE = "454c94c2"
+RELEASE = "92765021"
 
 
 @pytest.fixture
@@ -90,8 +90,7 @@ def test_a_page_written_for_the_released_client_works_with_the_current_one(play,
 
 @pytest.mark.long
 def test_the_released_client_works_with_the_current_gateway(play, released_page):
-    """Only in Chromium, because the released client cannot move its page in WebKit."""
-    play(kill_and_reload, ["chromium"], library_page=str(released_page))
+    play(kill_and_reload, ENGINES, library_page=str(released_page))
 
 
 # --- taps while the page is moving ---

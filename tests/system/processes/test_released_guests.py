@@ -23,15 +23,15 @@ def post(laptop, path, phone, **body):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", ["454c94c2"])
-def test_a_released_gateway_needs_approval_too_and_a_released_host_keeps_the_new_fields(tmp_path, released):
+@pytest.mark.parametrize("release", ["92765021"])
+def test_a_seat_moves_between_phones_whichever_release_hosts_or_serves_them(tmp_path, released):
     with screen(tmp_path, "New") as new:
         ticket = new.ask("status")["ticket"]
         with screen(tmp_path, "Old", ticket, released) as old:
             post(old, "join", "a", name="Ann").raise_for_status()
             new.ask("start")
             wait_for(lambda: not new.ask("status")["connected"], "Ann to be away")
-            assert "approve request" in post(old, "join", "b", name="Ann").json()["error"]
+            assert "needs approval" in post(old, "join", "b", name="Ann").json()["error"]
             page = wait_for(lambda: re.search(r"http://\S+", post(new, "poll", "b").json()["error"]))[0]
             action = re.search("/approve/[0-9a-f]+", httpx.get(page, trust_env=False).text)[0]
             httpx.post(page + action, headers={"origin": page}, timeout=DEADLINE_S, trust_env=False)

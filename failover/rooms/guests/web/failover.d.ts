@@ -25,8 +25,8 @@ export interface Player {
   /** -1 for a spectator. */
   readonly seat: number;
   readonly is_connected: boolean;
-  /** Whether this is a disconnected guest whose phone is probably just locked. An older library omits it. */
-  readonly is_away?: boolean;
+  /** Whether this is a disconnected guest whose phone is probably just locked. */
+  readonly is_away: boolean;
   readonly is_ready: boolean;
   readonly is_owner: boolean;
   readonly is_bot: boolean;
@@ -92,7 +92,7 @@ export interface Room<View = any, Lobby = any> {
   readonly notice: string;
   /** While "paused": the names of the computers for which the room is waiting. */
   readonly missing: readonly string[];
-  /** A sentence on why the room is paused or split, or "". A computer with an older library sends none. */
+  /** A sentence on why the room is paused or split, or "". */
   readonly interruption: string;
 
   /** "connecting" until the guest has joined and the first state has arrived. */

@@ -24,8 +24,6 @@ const KEEPALIVE_MAX = 4096;
 const PENDING_MAX = 256;
 const SEATS_KEPT = 8;
 const BASIS_PATTERN = /^([0-9a-f]{32})?-\d{1,18}$/;
-// A member with failover 0.4.0 sends this reason without `is_other_copy`.
-const OUTDATED = "That was chosen in another copy of the game, so it had no effect.";
 const MOVES_LOST = "The game continued from another copy, so your latest moves were discarded.";
 const MAY_RETURN =
   "The game has split, and this copy lacks your latest moves. A missing computer may still have them. " +
@@ -504,8 +502,7 @@ class Room {
     }
     if (!this.#returnNotice) return;
     const replies = await Promise.all(missing.map(ping));
-    // A member with an older library does not say which copy it has.
-    const former = missing[replies.findIndex((reply) => canPlayAt(reply) && "is_other_copy" in reply)];
+    const former = missing[replies.findIndex(canPlayAt)];
     if (!former || !isUnchanged() || this.#calls.length || this.#isMoving === "navigating") return;
     this.#stopMoving();
     this.#use(former);
@@ -573,7 +570,7 @@ class Room {
     if (this.status === "connected") this.#change({ status: "reconnecting" });
   }
 
-  #update({ revision, timers, is_paused: isPaused, missing, interruption = "", state, basis, ...news }) {
+  #update({ revision, timers, is_paused: isPaused, missing, interruption, state, basis, ...news }) {
     const { event, events = [], failures = [], announcements = [], has_missed_events } = news;
     [this.#revision, this.#timers, this.#timersAt] = [revision, timers, performance.now()];
     const status = this.status === "left" ? "left" : isPaused ? "paused" : "connected";
@@ -593,7 +590,7 @@ class Room {
       if (announcements.length && !this.#isReplaying) this.#announce(announcements.slice(-3).join(" "));
       this.#isReplaying = false;
       const own = { notice: this.#fullNotice, formerNames: [], status, missing, interruption };
-      this.#change({ absent: [], ...properties, ...own }); // an older gateway sends no `absent`
+      this.#change({ ...properties, ...own });
       if (hasMissed) this.#emit("missed");
       for (const value of events) this.#emit("event", value);
       for (const message of failures) this.#emit("failure", message);
@@ -774,7 +771,7 @@ class Room {
       call.body.number ??= ++this.#number;
       this.#saveTab();
       const response = await this.#ask("call", { ...call.body, token: this.#token }, () => (call.isUncertain = true));
-      if ((response.is_other_copy || response.rejected === OUTDATED) && call.isUncertain) {
+      if (response.is_other_copy && call.isUncertain) {
         return { error: "That was sent to another copy of the game, and may have counted only there." };
       }
       if (response.status !== 409) return response;

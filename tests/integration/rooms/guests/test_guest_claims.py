@@ -56,7 +56,6 @@ async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat
     ann.is_locked = bob.is_locked = True
     await trio.sleep(wait_s)
     other = wifi.phone(screen, ann.ip)
-    assert (await other.post("hello", code=screen.url.rpartition("/")[2]))["former_names"] == []
     with trio.fail_after(0.5):
         response = await other.join(name)
     assert response["status"] == 409
