@@ -1,7 +1,6 @@
 """The rules of Silly Questions: everyone answers a question in secret, and then votes for the best answer.
 
-Screens of the first release can share the room, so `answer`, `vote` and `next_step` keep their parameters. A host
-rejects a move that has any other parameters than its own, even if they have defaults.
+A saved game refers to its timers by name, so renaming one, such as `next_step`, would break it.
 """
 
 from dataclasses import replace
@@ -80,11 +79,6 @@ class SillyQuestions(Game[Match]):
         """Vote in round `number`. A later ballot can hold the same answer, and must not get a delayed vote."""
         if number != match.round:
             raise InvalidMove("The time for that vote is up.")
-        self.vote(match, ctx, text)
-
-    @move
-    def vote(self, match: Match, ctx: Context, text: str) -> None:
-        """Vote for an answer, or change the vote."""
         if match.step != "voting" or text not in match.ballot:  # one message, or it would confirm a guess
             raise InvalidMove("You cannot vote for that now.")
         if text == match.answers.get(ctx.player.id):

@@ -1,7 +1,6 @@
 """The state of a match, and the options that outlast it.
 
-Screens of the first release can share the room. They ignore the fields that they do not know, and drop those from
-the match when they become the host. The default of each such field therefore describes how that release plays.
+A game that the first release saved lacks some fields. Their defaults therefore describe how that release plays.
 """
 
 from dataclasses import dataclass, field
@@ -37,7 +36,7 @@ class Match:
     answers: dict[bytes, str] = field(default_factory=dict)
     votes: dict[bytes, str] = field(default_factory=dict)
 
-    # The first release does not have the fields below.
+    # The first release did not save the fields below.
     drafts: dict[bytes, str] = field(default_factory=dict)
     """What players have typed but not sent. It becomes their answer when the time runs out."""
     awaited: list[bytes] = field(default_factory=list)

@@ -28,6 +28,7 @@ from demo_game.table.commands import (
     Timeout,
     decode_reply_untrusted,
     encode_order,
+    min_version,
 )
 from demo_game.table.table import Phase, Standing, Table, bots_give_up, playing, substitute_bot
 
@@ -202,9 +203,11 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
 
     This task is canceled when this member stops being the host.
     """
-    polled_ms, gives_up = int(host.time * 1_000), True
+    polled_ms = int(host.time * 1_000)
     while True:
         table, now_ms = _table(host), int(host.time * 1_000)
+        # An old save keeps its version of the rules for as long as one of its members is absent.
+        gives_up = host.version >= min_version(GiveUp(table.turn, table.step))
         todo = after_sleep(table, polled_ms, now_ms) or plan(table, now_ms, pace, gives_up=gives_up)
         polled_ms = now_ms
         if table.phase is Phase.PLAY and table.is_alone and is_paused():
@@ -214,10 +217,7 @@ async def _run_timer_and_bots(host: failover.Host, pace: Pace, is_paused: IsPaus
             await trio.sleep(max(1, wait_ms) / 1_000)
         elif not await _try_commit(host, todo.command):
             # The command was not accepted. Usually a player's move changed the game state first, and the next
-            # iteration plans again from the new state. If `GiveUp` failed although the state is unchanged, then
-            # some member runs an older version that lacks `GiveUp`. In that case, the bots stop trying to concede
-            # and keep playing.
-            gives_up &= not (isinstance(todo.command, GiveUp) and _table(host) is table)
+            # iteration plans again from the new state.
             await trio.sleep(pace.poll_ms / 1_000)
 
 

@@ -26,7 +26,7 @@ TWO_UNPROTECTED = (
     "These two computers cannot confirm each other's crashes, so the game pauses if either drops out. A third "
     "player or a witness covers that."
 )
-"""Shown if one of the two has no watchdog or runs an older version."""
+"""Shown if one of the two has no watchdog."""
 
 _RELAY_PROBLEMS = (
     ("did not accept the access key", "the relay rejected the access key", "Ask its owner for the key."),

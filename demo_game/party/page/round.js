@@ -1,10 +1,10 @@
-// Draws a round. `room.view` is the `View` of view.py. An older screen omits its newer fields.
+// Draws a round. `room.view` is the `View` of view.py.
 
 import { $, announce, count, fill, names, write } from "./dom.js";
 import { tap } from "./taps.js";
 
 export function drawRound(room) {
-  const { prompt, round, rounds, step, answer, points_per_vote: points = 1 } = room.view;
+  const { prompt, round, rounds, step, answer, points_per_vote: points } = room.view;
   write("progress", `Round ${round} of ${rounds}`);
   write("final", points > 1 ? "Final round: votes count double!" : "");
   write("prompt", prompt);
@@ -33,7 +33,7 @@ function hint(room) {
 }
 
 function waitingFor(room) {
-  const awaited = room.players.filter((player) => room.view.awaited?.includes(player.id));
+  const awaited = room.players.filter((player) => room.view.awaited.includes(player.id));
   if (!awaited.length) return ["Waiting for the others."];
   return ["Waiting for ", ...names(awaited.map((player) => player.name), ", "), "."];
 }
@@ -46,17 +46,9 @@ function drawBallot(room) {
     note: text === answer ? "Your answer" : text === vote ? "✓ Your vote" : "",
     disabled: text === answer || room.seat === null,
     className: text === vote ? "main" : "",
-    onclick: ({ currentTarget }) => text === vote || tap(currentTarget, () => sendVote(room, round, text)),
+    onclick: ({ currentTarget }) =>
+      text === vote || tap(currentTarget, () => room.send("vote_in_round", { number: round, text })),
   })));
-}
-
-async function sendVote(room, number, text) {
-  try {
-    await room.send("vote_in_round", { number, text });
-  } catch (error) {
-    if (!error.message.startsWith("Unknown move")) throw error;
-    if (room.view.round === number) await room.send("vote", { text }); // an older screen is involved
-  }
 }
 
 function drawReveal({ step, round, entries, unrevealed }) {

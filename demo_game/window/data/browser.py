@@ -52,10 +52,7 @@ class Browser:
         import failover  # noqa: PLC0415
         from demo_game.table.machine import Hexhold  # noqa: PLC0415
 
-        # Earlier releases of the game list their tables without an id.
-        search = partial(
-            failover.listed_games, within_s=SEARCH_S, application_id=Hexhold.application_id, include_legacy=True
-        )
+        search = partial(failover.listed_games, within_s=SEARCH_S, application_id=Hexhold.application_id)
         ended = self._ended
         while not ended.is_set():
             try:

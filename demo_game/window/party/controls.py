@@ -7,7 +7,6 @@ from demo_game.party.opening import PartyRoom
 from demo_game.party.rules import TIMER_FACTOR_MAX, SillyQuestions
 from failover import Choice
 from failover.rooms import (
-    MoveRejected,
     Paused,
     PhaseChanged,
     Player,
@@ -26,7 +25,6 @@ PRESENCE_S = 7.0
 TIMER_FACTORS = 1, 2, 4, TIMER_FACTOR_MAX
 BOT_NAMES = "Beep", "Boop", "Clank", "Dot", "Fizz", "Gizmo", "Nuts", "Pixel", "Rusty", "Sprocket", "Widget", "Zap"
 CHOICE_KEYS = {"wait": "W", "alone": "C", "keep": "K", "rejoin": "J"}
-OLD_HOST = "The host has an older version of the game, which cannot do that."
 
 
 class Controls:
@@ -143,10 +141,6 @@ class Controls:
                 pass  # phones lock all the time, and the list of players shows it
             case Paused() | Split() | RoomClosed():
                 self.notify("", 0)  # the prompt replaces any earlier notice
-            case MoveRejected(move="new_game") if event.reason.startswith("Unknown move"):
-                self._replace_room()
-            case MoveRejected() if event.reason.startswith("Unknown move"):
-                self.notify(OLD_HOST)
             case _:
                 self.notify(str(event))
 
@@ -237,9 +231,6 @@ class Controls:
             self.room.send(SillyQuestions.new_game)
             self.notify("This is a new game. The phones are still connected.")
         else:
-            self._replace_room()
-
-    def _replace_room(self) -> None:
-        self.room.leave()
-        self.room = self._create_room()
-        self.notify("This is a new game. Scan the code to join it.")
+            self.room.leave()
+            self.room = self._create_room()
+            self.notify("This is a new game. Scan the code to join it.")

@@ -4,21 +4,26 @@ import http.client
 import io
 import json
 import os
-import secrets
 import subprocess
 import sys
 import zipfile
 from contextlib import ExitStack, closing
+from pathlib import Path
 
 import pytest
 
+from demo_game.party.rules import SillyQuestions
+from tests.integration.rooms.support.released import install_save
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.ports import free_ports
 from tests.system.support.program import Program
 from tests.system.ui.support.party import PROGRAM
 
-RELEASE = "454c94c2"
+RELEASE = "92765021"
+SAVED = Path(__file__).parent / "data" / "party-454c94c2"
+"""Saved by the party's first release, which was killed after the moves of `play_until_one_vote_is_cast`."""
+NAMES = "Ada", "Ben", "Cyn"
 ANSWERS = "apple", "fig", "pear"
 
 pytestmark = pytest.mark.usefixtures("rooms_folder", "relaxed_timing")
@@ -60,13 +65,13 @@ def launch(tmp_path):
 
 
 class Phone:
-    """Makes the calls of the released page."""
+    """Makes the calls of the game's page. Its token depends only on its name, so it can return to a saved game."""
 
     def __init__(self, laptop, name):
         self.laptop = laptop
-        self._token = secrets.token_hex(16)
-        self._number = 0
+        self._token = name.ljust(32, "-")
         self._post("join", name=name, code=laptop.fact("url").rpartition("/")[2])
+        self._number = self.state()["number"]
 
     def _post(self, path, **body):
         def attempt():
@@ -95,13 +100,13 @@ def wait_for_all(phones, condition):
 
 
 def play_until_one_vote_is_cast(laptops):
-    phones = [Phone(laptops[index % len(laptops)], name) for index, name in enumerate(("Ada", "Ben", "Cyn"))]
+    phones = [Phone(laptops[index % len(laptops)], name) for index, name in enumerate(NAMES)]
     wait_for_all(phones, lambda state: len(state["lineup"]) == 3)
     for phone in phones:
         phone.call("ready", is_ready=True)
     for phone, text in zip(phones, ANSWERS, strict=True):
         phone.move("answer", number=1, text=text)
-    phones[0].move("vote", text="fig")
+    phones[0].move("vote_in_round", number=1, text="fig")
     return phones
 
 
@@ -111,19 +116,18 @@ def finish_the_vote(phones, laptop):
     wait_for_all(phones, lambda state: all(each["is_connected"] for each in state["players"]))
     assert tuple(each.state()["view"]["answer"] for each in phones) == ANSWERS
     assert phones[0].state()["view"]["vote"] == "fig"
-    phones[1].move("vote", text="apple")
-    phones[2].move("vote", text="apple")
+    phones[1].move("vote_in_round", number=1, text="apple")
+    phones[2].move("vote_in_round", number=1, text="apple")
     wait_for_all(phones, lambda state: state["view"]["step"] == "reveal")
     assert phones[0].state()["view"]["entries"][-1]["authors"] == ["Cyn"]
 
 
-def test_a_game_that_the_release_has_saved_is_resumed(launch, released):
-    old = launch(released, "old")
-    phones = play_until_one_vote_is_cast([old])
-    prompt = phones[0].state()["view"]["prompt"]
-    old.kill()
-    finish_the_vote(phones, launch(ROOT, "new", "resume"))
-    assert phones[0].state()["view"]["prompt"] == prompt
+def test_a_game_that_the_first_release_has_saved_is_resumed(launch):
+    install_save(SAVED, SillyQuestions)
+    laptop = launch(ROOT, "new", "resume")
+    phones = [Phone(laptop, name) for name in NAMES]
+    finish_the_vote(phones, laptop)
+    assert phones[0].state()["view"]["prompt"] == "What do cats discuss when we are out?"
 
 
 @pytest.mark.long

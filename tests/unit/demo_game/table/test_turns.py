@@ -255,7 +255,7 @@ def test_only_the_host_can_make_the_bots_give_up(room: Any) -> None:
     assert "only the host" in room.refused(GiveUp(room.table.turn, 0), 0)
 
 
-def test_bots_keep_playing_if_an_older_member_does_not_support_giving_up(room: Any) -> None:
+def test_bots_keep_playing_if_the_rules_of_an_old_save_do_not_support_giving_up(room: Any) -> None:
     room.deal(2, map=0, turn=0)
     almost_won(room)
     room.do(EndTurn(room.table.turn, 0), room.on_turn())

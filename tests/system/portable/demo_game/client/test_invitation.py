@@ -31,9 +31,7 @@ def test_only_the_ticket_of_an_unlisted_game_lasts_after_the_start(is_listed, tm
         client.wait_closed()
 
 
-def test_the_menu_searches_for_hexhold_tables_including_those_of_earlier_releases(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_the_menu_searches_for_hexhold_tables(monkeypatch: pytest.MonkeyPatch) -> None:
     searches: list[dict[str, Any]] = []
 
     async def listed_games(**options: Any) -> tuple[()]:
@@ -45,4 +43,4 @@ def test_the_menu_searches_for_hexhold_tables_including_those_of_earlier_release
     browser.start()
     wait_for(lambda: searches, "a search")
     browser.stop()
-    assert searches[0]["application_id"] == "org.failover.hexhold" and searches[0]["include_legacy"]
+    assert searches[0]["application_id"] == "org.failover.hexhold"
