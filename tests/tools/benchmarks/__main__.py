@@ -106,7 +106,7 @@ COMPARABLE = (
     "newcomer",
     "http",
 )
-"""The benchmarks that can run on a baseline revision. Some need a recent release, up to 0.6.0 for scripts."""
+"""The benchmarks that can run on a baseline revision."""
 PROFILES: dict[str, Callable[[Bench], str]] = {
     "commit": profiling.profile,
     "idle-room": lambda bench: room_overhead.profile(bench, "idle"),

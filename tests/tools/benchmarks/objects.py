@@ -8,9 +8,15 @@ import statistics
 import time
 import timeit
 
+from failover.rooms.game import RoomRandom
+from failover.rooms.protocol.changes import encode_change, encode_room
+from failover.rooms.protocol.commands import Move
+from failover.rooms.protocol.play import record_of
+from failover.worlds.annotated.conversion import encode
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.report import Row, at_most
 from tests.tools.benchmarks.rooms import Strategy, Unit
+from tests.unit.rooms.support.driver import Driver
 
 RATIO_GOALS = {2_000: at_most(1.0), 100_000: at_most(1.5), 1_000_000: None}
 
@@ -21,10 +27,6 @@ class Ordinary(Strategy):
 
 class _Host:
     def __init__(self, game: type, size: int) -> None:
-        # Imported here, because the library of a baseline run may lack what the driver needs.
-        from tests.support.any_release import encode
-        from tests.unit.rooms.support.driver import Driver
-
         self._driver = Driver(type(game.__name__, (game,), {}))  # a class of its own has its own caches
         assert self._driver.move("fill", shape="dataclasses", size=size) is None
         self._arguments = encode({})
@@ -34,13 +36,7 @@ class _Host:
 
     def time_moves(self, count: int) -> float:
         """Return the mean milliseconds for a move."""
-        from failover.rooms.game import RoomRandom
-        from failover.rooms.protocol.changes import encode_change, encode_room
-        from failover.rooms.protocol.commands import Move
-        from failover.rooms.protocol.play import record_of
-
         referee = self._driver.referee
-        prepare = getattr(referee, "prepare", None) or self._driver.schema.state.prepare  # up to release 0.5.0
         command = Move(1, "step", self._arguments)
         began = time.process_time()
         for _ in range(count):
@@ -48,7 +44,7 @@ class _Host:
             encoded = encode_room(room)
             record = record_of(command, answer)
             change = encode_change(self._room.revision, self._encoded, encoded, answer.encode(), record)
-            prepare(room)
+            referee.prepare(room)
             assert answer.outcome.error is None
             self._room = room
             self._encoded = encoded

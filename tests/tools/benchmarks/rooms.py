@@ -19,7 +19,7 @@ from typing import Any
 import failover
 from failover.machines import Rules
 from failover.rooms import Game, GameContext, Room, create_room, join_room, move, resume_room, saved_rooms
-from tests.support.any_release import Converter, encode
+from failover.worlds.annotated.conversion import Converter, encode
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.children import Child
 from tests.system.support.parentage import die_with_parent

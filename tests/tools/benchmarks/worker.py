@@ -3,8 +3,8 @@
 The worker times its own commits and requests. All timestamps are seconds on CLOCK_MONOTONIC, which all processes
 on a computer share.
 
-With `--baseline`, this module imports an older revision of the library. It must therefore use only names that both
-revisions have.
+With `--baseline`, this module imports another revision of the library, such as the previous release. It must
+therefore use only names that both revisions have.
 """
 
 import cProfile
@@ -25,6 +25,7 @@ import trio
 
 import failover
 from failover.net.addresses import Address
+from tests.support.instrumentation import known_commitment
 from tests.system.support.parentage import die_with_parent
 from tests.tools.benchmarks.machine import Store, command
 
@@ -141,14 +142,6 @@ class Worker:
             raise RuntimeError(f"{answer['problem']}; last events: {self.heard[-3:]}")
         return answer
 
-    def commitment(self) -> str | None:
-        """Return the host's exit commitment, or None on a baseline whose private fields differ."""
-        if getattr(failover, "__version__", "0.1.0").startswith(("0.1.", "0.2.")):
-            return None
-        from tests.support.instrumentation import known_commitment
-
-        return known_commitment(self.member)
-
     # --- request handlers ---
 
     async def do_status(self) -> dict[str, Any]:
@@ -164,7 +157,7 @@ class Worker:
             "count": self.machine.count,
             "keys": len(self.machine.data),
             "dropped": dict(status.dropped),
-            "commitment": self.commitment(),
+            "commitment": known_commitment(self.member),
             "survives": status.failures_survived,
             "members": {m.member.hex(): [m.kind, m.is_connected] for m in status.members},
         }

@@ -1,6 +1,6 @@
 """Records what a released library makes of random room commands. `test_transcripts.py` replays the result.
 
-python -m tests.tools.room_transcripts b3402e4a > tests/unit/api/data/transcripts-b3402e4a.jsonl
+python -m tests.tools.room_transcripts COMMIT > tests/unit/api/data/transcripts-COMMIT.jsonl
 """
 
 import subprocess

@@ -12,7 +12,8 @@ from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import Schema
-from tests.support.any_release import catalog_class, encode
+from failover.worlds.annotated.conversion import encode
+from failover.worlds.catalog.catalog import Catalog
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
@@ -23,7 +24,7 @@ def encode_for_protocol_4(room):
 class LoopHost:
     def __init__(self, game, epoch, encode_room=encode_room):
         # The real digest depends on the Python version, and on whether modules such as numpy have been imported.
-        with mock.patch.object(catalog_class(), "digest", return_value="0" * 16):
+        with mock.patch.object(Catalog, "digest", return_value="0" * 16):
             self.schema = Schema(game)
         self.live = {}
         self.referee = Referee(self.schema, lambda name, error: None, live=lambda: self.live)

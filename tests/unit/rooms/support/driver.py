@@ -12,7 +12,7 @@ from failover.rooms.protocol.commands import parse_command_untrusted
 from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.rules.migration import migrated
 from failover.rooms.rules.schema import schema_of
-from tests.support.any_release import encode
+from failover.worlds.annotated.conversion import encode
 
 EPOCH = Epoch(bytes(16), 1)
 
