@@ -80,7 +80,7 @@ def test_a_failed_open_is_reported_to_the_game_which_may_retry(start):
     game = start().play()
     refused = game.ask("open", ticket="failover1-cut-off")
     assert refused["error"] == "BadTicket"
-    assert game.ask("open", create=True, name="ada")["value"] is None  # the old name of `create`
+    assert game.ask("open", create=True, name="ada")["value"] is None
     assert game.ask("open", create=True)["error"] == "UsageError"
     assert game.hear("opened")["name"] == "ada"
 

@@ -34,7 +34,7 @@ def http(bench: Bench) -> list[Row]:
         assert folder is not None
         urls, ticket = [], None
         for name in ("a", "b", "c"):
-            options = {"name": name, "storage": str(folder / name), "found": ticket is None, "ticket": ticket}
+            options = {"name": name, "storage": str(folder / name), "create": ticket is None, "ticket": ticket}
             child = stack.enter_context(Child("tests.tools.benchmarks.http_member", options, root=bench.root))
             answer = child.ask("open")
             urls.append(answer["url"])

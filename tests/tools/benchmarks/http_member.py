@@ -19,7 +19,7 @@ async def main(options: dict[str, Any]) -> None:
     )
     async with opening as member, trio.open_nursery() as nursery:
         url = await nursery.start(partial(serve_http, member, port=0))
-        ticket = await member.invite(uses=8) if options["found"] else None
+        ticket = await member.invite(uses=8) if options["create"] else None
         print(json.dumps({"number": asked["number"], "url": url, "ticket": ticket}), flush=True)
         await trio.to_thread.run_sync(sys.stdin.read)
         nursery.cancel_scope.cancel()

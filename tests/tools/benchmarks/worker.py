@@ -70,7 +70,7 @@ class Worker:
             self.machine,
             storage=self.options.get("storage"),
             ticket=self.options.get("ticket"),
-            create=self.options.get("found", False),
+            create=self.options.get("create", False),
             name=self.options.get("name", "member"),
             bind=self.options.get("bind", "127.0.0.1"),
             serve=self.serve,

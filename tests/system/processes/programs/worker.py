@@ -100,7 +100,7 @@ class Worker:
             self.machine,
             storage=self.storage(),
             ticket=self.options.get("ticket"),
-            create=self.options.get("found", False),
+            create=self.options.get("create", False),
             name=self.options["name"],
             bind=self.options.get("bind", "127.0.0.1"),
             port=self.options.get("port", 0),

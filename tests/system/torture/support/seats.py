@@ -50,7 +50,7 @@ class Seat:
         return self._ground.disks[self.number] / f"member-{self._members}.db"
 
     def start(self, clock: dict[str, float], **options: Any) -> None:
-        """Start a process. It resumes the current member, or becomes a new one if given `found` or `ticket`."""
+        """Start a process. It resumes the current member, or becomes a new one if given `create` or `ticket`."""
         assert self.child is None
         self._kill_abandoned()
         if options:
