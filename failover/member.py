@@ -534,8 +534,6 @@ class Member[View = object]:
 
         Raises:
             UsageError: This member has not seen any member of the requested branch.
-            Refused: This member belonged to the requested branch earlier, and the members there run library
-                version 0.2 or older, which cannot take it back. Join with a new storage file and a ticket instead.
             Closed: This member is closed.
         """
         self._lifecycle.check_open()

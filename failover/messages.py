@@ -54,13 +54,12 @@ INTRODUCED_MAX = 70
 
 The recipient might contact every listed member, so this limit bounds the traffic that one message can cause.
 
-The limit is higher than `MEMBERS_MAX` for compatibility. The library's first release allowed 69 members: 5 voters
-and 64 learners.
+The limit is higher than `MEMBERS_MAX`, because a cluster that the first release has stored can have 69 members.
 """
 LINEAGE_MAX = 5
 """The maximum number of generations (history branches) in a `Lineage` message, which must fit in a datagram."""
 DEPARTURES_MAX = 2
-"""The maximum number of departures in a `LineageWithLogEnds`: the sender's own, and that of a fork's founder."""
+"""The maximum number of departures in a `Lineage`: the sender's own, and that of a fork's founder."""
 
 
 @immutable
@@ -202,10 +201,7 @@ class JoinRequest:
 
 @immutable
 class JoinAsWitness(JoinRequest):
-    """A `JoinRequest` from a witness, a member that votes but never becomes the host.
-
-    Members that run an older version of the library do not know this message type, and drop the message.
-    """
+    """A `JoinRequest` from a witness, a member that votes but never becomes the host."""
 
 
 @immutable
@@ -243,7 +239,7 @@ class RejoinRequest(JoinRequest):
 
     is_witness: bool
     was_member: bool
-    """Whether the sender is known to have belonged to the recipient's generation before."""
+    """Whether the sender is known to have belonged to the recipient's generation before. Only 0.7.0 reads it."""
 
 
 @immutable
@@ -275,7 +271,8 @@ class Lineage:
     """Reports which branch of the cluster's history the sender is on, and that branch's ancestors.
 
     The history forks when a member calls `continue_alone`. Members on different branches exchange only this
-    message, its subclasses and join messages.
+    message and join messages. From it, both sides work out which of them should give up its branch, and whether
+    that needs consent.
     """
 
     line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
@@ -286,12 +283,6 @@ class Lineage:
     """
     has_host: bool
     """Whether the sender's generation (branch of the cluster's history) currently has a host."""
-
-
-@immutable
-class LineageWithMoves(Lineage):
-    """A `Lineage` that also lets both sides work out which of them should give up its generation."""
-
     has_played: bool | None
     """Whether the sender's generation has a move that the recipient's lacks. None if that is not known yet."""
     matched: LogIndex
@@ -299,18 +290,28 @@ class LineageWithMoves(Lineage):
 
     `line` lists only recent terms, so sometimes only the side with the longer log can work this out.
     """
-
-
-@immutable
-class LineageWithLogEnds(LineageWithMoves):
-    """A `Lineage` that also lets the recipient work out which of its entries it can give up without consent."""
-
     committed: LogIndex
     """The sender's commit index. Later entries in its log can still be overwritten."""
     departures: Annotated[tuple[LogEnd, ...], MaxSize(DEPARTURES_MAX)]
     """Where the logs of members ended when they left the recipient's generation."""
     given_up: LogEnd | None
     """The recipient's log as it was listed when an administrator accepted its loss, if one has."""
+
+
+@immutable
+class LineageV1:
+    """The only form of `Lineage` that 0.2.0 reads. Release 0.7.0 still sends it after each first `Lineage`."""
+
+    line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
+    has_host: bool
+
+
+@immutable
+class LineageV2(LineageV1):
+    """The form of 0.3.0, which 0.7.0 also sends. It is decoded only so that it causes no warning."""
+
+    has_played: bool | None
+    matched: LogIndex
 
 
 @immutable
@@ -351,7 +352,7 @@ class InquiryAnswer:
     """A `membership_proof` for each version of the secrets that the sender has."""
     is_unverified: bool
     """Whether the sender has joined an unverified game since it was last connected to the recipient."""
-    lineage: LineageWithLogEnds | None
+    lineage: Lineage | None
     """None while the sender is catching up."""
 
 
@@ -447,7 +448,7 @@ class Waiting:
 
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
-    | {RejoinRequest, RejoinAccepted, Lineage, LineageWithMoves, LineageWithLogEnds}
+    | {RejoinRequest, RejoinAccepted, Lineage, LineageV1}
     | {Inquiry, InquiryAnswer, Waiting, GenerationEnded}
 )
 
@@ -482,17 +483,17 @@ WIRE = Codec(
         74: AskIntroduction,
         75: Introduction,
         76: JoinPending,
-        77: Lineage,
+        77: LineageV1,
         78: KeyedAsk,
         79: JoinAsWitness,
         80: PresenceReport,
         81: PresenceAck,
         82: ShortCodeState,
         83: LinkReport,
-        84: LineageWithMoves,
+        84: LineageV2,
         85: RejoinRequest,
         86: RejoinAccepted,
-        87: LineageWithLogEnds,
+        87: Lineage,
         88: DiskFailing,
         89: Inquiry,
         90: InquiryAnswer,

@@ -42,11 +42,7 @@ _ALPHABET = "abcdefghijklmnopqrstuvwxyz234567"
 _AS_DIGITS = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
 """Translates base32 characters to the digits that `int(text, 32)` expects."""
 _RELAY_MARK = b"failover relay\0\1"
-"""Marks the contact that stands for the relay. The relay's access key fills the rest of its member ID.
-
-Released versions of the library reject a ticket that has additional fields. They treat this contact as a member
-that does not respond, and can still join through the other contacts.
-"""
+"""Marks the contact that stands for the relay. The relay's access key fills the rest of its member ID."""
 _OTHER_VERSION = "this ticket is from a different version of the game; update the game or ask for a new ticket"
 
 

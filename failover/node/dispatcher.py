@@ -21,10 +21,10 @@ from failover.messages import (
     InquiryAnswer,
     Introduction,
     JoinAccepted,
-    JoinRefused,
     JoinRequest,
     KeyedAsk,
     Lineage,
+    LineageV1,
     LinkReport,
     PresenceAck,
     PresenceReport,
@@ -254,6 +254,8 @@ class Dispatcher:
                 parts.joiners.on_request(sender, message)
             case Lineage() if parts.meetings.is_relative(sender):
                 parts.meetings.on_lineage(sender, message)
+            case LineageV1() if parts.meetings.is_relative(sender):
+                parts.meetings.on_older_lineage(sender)
             case Waiting() if parts.meetings.is_relative(sender):
                 parts.continuation.on_report(sender, message)
             case Waiting() if is_asked:
@@ -268,8 +270,6 @@ class Dispatcher:
                 parts.search.answers.on_answer(sender, message)
             case JoinAccepted() if is_asked:
                 parts.search.answers.on_accepted(sender, message)
-            case JoinRefused() if is_asked:
-                parts.search.answers.on_refused(sender)
             case _:  # such as a late response, or a `Lineage` from a peer that was never a member
                 parts.engine.counters["guest: message not allowed"] += 1
 

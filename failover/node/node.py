@@ -46,7 +46,7 @@ The wait is extended by `CLOSE_ROUND_TRIPS` round trips. This timeout applies on
 might never send the confirmation:
 
 - `Timing.voters_kept`, the minimum number of voters, is above 1. The host might then keep this member as a voter.
-- This member is a learner. A host with an older library version sends no confirmation to learners.
+- This member is a learner. It has no vote to give up, so a lost confirmation is not worth a long wait.
 """
 RETRY_S = 0.02
 SLEEP_EXPECTED_S = 30.0

@@ -63,8 +63,7 @@ COMMITMENT_ACKS = 3
 """The leader stops resending `ExitCommitment` once a member has answered this many heartbeats.
 
 `ExitCommitment` carries the hash with which a member verifies a report that the leader has crashed. The message is
-never acknowledged, so the leader repeats it. The leader does not repeat it forever, because older versions of the
-library log each copy as an unknown message.
+never acknowledged, so the leader repeats it.
 """
 
 

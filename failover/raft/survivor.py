@@ -33,7 +33,7 @@ from failover.raft.messages import PeerCommitment
 UNANSWERED_MAX = 8
 """How many heartbeats pass before a member stops sending to a peer that has never sent a `PeerCommitment`.
 
-Such a peer has the feature turned off, or has an older library that logs each copy as an unknown message.
+Such a peer has the feature turned off.
 """
 
 

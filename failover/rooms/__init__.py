@@ -29,7 +29,7 @@ imports only those above it:
     player/         sends a player's calls, and publishes the state to the player's threads
     room.py         Room, the player's handle
     host/           runs commands on the host, and proposes the changes that result
-    legacy/         protocol 1, for rooms from release 0.2.0
+    legacy/         reads the rooms that release 0.2.0 saved
     machine.py      the state machine, which applies the changes on every member
     guests/         serves phones over HTTP; imported only by games that have guests
     progress_mark.py

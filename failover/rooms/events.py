@@ -308,8 +308,7 @@ class MovesDiscarded:
 class OutOfSync:
     """The computers disagree about the state.
 
-    This can happen only while the room includes a player with failover 0.2.0, because every computer then runs the
-    rules.
+    Only the host runs the rules, so this indicates a fault in the library or in a computer.
     """
 
     def __str__(self) -> str:

@@ -29,7 +29,7 @@ from failover.rooms.protocol.delta import patch_untrusted
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.protocol.versions import CHANGES_VERSION, NEWEST_VERSION, PROTOCOL_VERSION, version_refusal
+from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION, version_refusal
 from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.migration import dropped_by_host
@@ -47,8 +47,8 @@ REJECTED_KEPT = 4096
 class RoomMachine:
     """The `StateMachine` of a room."""
 
-    version = NEWEST_VERSION
-    waits_for_former_members = True
+    version = PROTOCOL_VERSION
+    cluster_version_min = PROTOCOL_VERSION
     searches_for_game = True
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug, *, former_key: bytes = b"") -> None:
@@ -58,7 +58,6 @@ class RoomMachine:
         self._game = schema.game
         self.application_id = self._game.id
         self.oldest_version = self._game.version
-        self.cluster_version_limit = schema.protocol_version
         self._converter = RoomConverter()
         self.legacy = LegacyReferee(schema, on_bug)
 
@@ -71,7 +70,6 @@ class RoomMachine:
 
         # What this member has observed; see `RoomView`.
         self._index = 0
-        self._cluster_version = 0
         self._generation = b""
         self._last_revisions: dict[bytes, int] = {}
         self._rejected = deque([0], maxlen=REJECTED_KEPT)
@@ -99,7 +97,7 @@ class RoomMachine:
         ours = self.room.version or self._game.version
         if oldest_version != ours:
             return version_refusal(ours, oldest_version)
-        if version < max(self.cluster_version_limit, self._cluster_version) and not self.room.is_legacy:
+        if version < PROTOCOL_VERSION:
             return "Your copy of the game has an older failover library than this room. You must update."
         if any(is_same_name(name, each) for each in self.room.banned):
             return "A player with your name was removed from this room."
@@ -107,7 +105,7 @@ class RoomMachine:
 
     def refuse_join(self) -> str | None:
         """Return why no newcomer can join now, or None."""
-        if self.room.free_screens(self._game) and not self.room.is_legacy:
+        if self.room.free_screens(self._game):
             return None  # the newcomer may be a screen, so the referee decides
         # `max_members` alone would miss the players that `continue_alone` left behind, who keep their seats.
         return self.room.refuse_player(self._game)
@@ -117,7 +115,6 @@ class RoomMachine:
     def apply(self, command: bytes, context: Context) -> bytes:
         """Apply a log entry, and return its reply."""
         self._index = context.index
-        self._cluster_version = context.version
         self._was_move = False
         before = self.room
         reply = NOT_APPLIED
@@ -202,7 +199,6 @@ class RoomMachine:
             changed=self._changed,
             rescheduled=self._rescheduled,
             events=self._events,
-            is_current=self._cluster_version >= PROTOCOL_VERSION and not self.room.is_legacy,
             generation=self._generation,
             last_revisions=self._last_revisions,
             kicked_guests=self._kicked_guests,

@@ -69,7 +69,7 @@ class Ability(enum.Enum):
     """It has resigned recently, but would try again."""
     UNRESPONSIVE = b"the game is not responding"
     DOUBTFUL = b"\2"
-    """Its standby has failed, but it has not tried as the host. The reason follows; 0.6.0 reads this as FAILED."""
+    """Its standby has failed, but it has not tried as the host. The reason follows."""
     ENDED = b"the game has ended"
     """Its player has the text of the end."""
     FAILED = None

@@ -109,8 +109,6 @@ class Summary:
     code: str = ""
     keys: frozenset[str] = frozenset()
     """The `key_of` every code and ticket that is known to have led to the room."""
-    was_refused: bool = False
-    """Whether another copy of the game, which may have the same code, has had no seat for this player."""
     constants: str = ""
     """The `WorldCodec.constants_digest` with which this computer last read the world as a peer's, or "".
 
@@ -311,7 +309,6 @@ def read_summary(path: Path) -> Summary | None:
             tuple(values["players"]),
             code,
             keys,
-            was_refused=bool(values.get("was_refused")),
             constants=str(values.get("constants", "")),
             had_other_constants=bool(values.get("had_other_constants")),
             may_predate_constants=bool(values.get("may_predate_constants", values.get("had_other_constants"))),

@@ -1,9 +1,8 @@
 """Identifies the application that a member runs, so that a cluster can refuse other programs.
 
-A joiner describes its application in its join request. Released versions of the library reject a request that has
-additional fields, but they ignore an address that they cannot parse. The description therefore travels as the last
-item of the joiner's address list. It then passes through an older member to a newer host, and needs no second
-message that could be lost. The host removes the item before it appends the admission to the log.
+A joiner describes its application in its join request. A released message cannot gain a field, so the description
+travels as the last item of the joiner's address list. The host removes the item before it appends the admission to
+the log.
 """
 
 import base64
@@ -47,7 +46,7 @@ class Application:
 
     @classmethod
     def claimed_in(cls, addresses: tuple[str, ...]) -> Application | None:
-        """Return the description in a joiner's address list, or None if its library is too old to send one."""
+        """Return the description in a joiner's address list, or None if it has none."""
         found = _DESCRIPTION.match(addresses[-1]) if addresses else None
         return cls(found[1], found[2], base64.b64decode(found[3] or "")) if found else None
 

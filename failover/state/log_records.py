@@ -32,11 +32,10 @@ The limit ensures that the expiry time (the current time plus the lifetime) fits
 """
 TERMS_MAX = 8
 """The maximum number of Raft terms that `Ancestor.terms` records."""
-FEATURE_LEVEL = 1
-"""This library's feature level: the version number of its log format.
+FEATURE_LEVEL = 2
+"""This library's feature level, which increases with every release. Level 1 is 0.7.0 and everything before it.
 
-The number increases when a release adds new kinds of log record. `MIN_LEVEL` lists the level that introduced each
-kind.
+A cluster runs one level below its host's, so that it admits the previous release and refuses older ones.
 """
 VERSION_MAX = 65_535
 """The upper limit for two version numbers: that of the game's rules, and `FEATURE_LEVEL`."""
@@ -225,8 +224,7 @@ class OpenInviteFor:
     The request gives a duration instead of an expiry time, because the requester's clock might be wrong by hours.
     The host computes the expiry time from its own clock, and writes an `OpenInvite` to the log.
 
-    An `OpenInviteFor` is never written to the log, so it needs no entry in `MIN_LEVEL`. A host whose library is
-    too old to know this type refuses the request.
+    An `OpenInviteFor` is never written to the log, so it needs no entry in `MIN_LEVEL`.
     """
 
     invite: Key
@@ -261,11 +259,7 @@ class Admit:
 
 @immutable
 class AdmitWitness(Admit):
-    """Admits a new member as a witness: a member that votes but keeps no application state.
-
-    This action has its own type because older versions of the library do not support witnesses. A host that runs
-    such a version does not recognize the type, and refuses the request.
-    """
+    """Admits a new member as a witness: a member that votes but keeps no application state."""
 
 
 @immutable
@@ -423,6 +417,6 @@ MIN_LEVEL: Mapping[type, int] = {
 
 The host does not write a record of a given type until the cluster has upgraded to that type's version.
 
-To add a type, increment `FEATURE_LEVEL` and list the type here with the new value. Increment `FEATURE_LEVEL` at
-most once per release. Never change the value for an existing type.
+To add a type, list it here with the current `FEATURE_LEVEL`. The next release is then the first that writes it.
+Never change the value for an existing type.
 """

@@ -3,10 +3,11 @@
 A cluster has two version numbers, both stored in the replicated state. The rules version belongs to the game. The
 feature level belongs to the library, and determines which kinds of record the log can contain.
 
-This module does not upgrade either number. `MembershipChanges` proposes an upgrade once all members support it.
+This module does not upgrade either number. `MembershipChanges` proposes the upgrades.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from functools import lru_cache
 
 from failover.encoding.codec import Codec, UnknownKind
@@ -15,10 +16,8 @@ from failover.raft.messages import Entry
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
-    FEATURE_LEVEL,
     MIN_LEVEL,
     RECORDS,
-    REQUESTED_ACTIONS,
     VERSION_MAX,
     SystemAction,
     Versions,
@@ -45,13 +44,14 @@ def versions_of(machine: StateMachine, level: int) -> Versions:
     return Versions(newest, oldest, level)
 
 
-def limit_upgrade(machine: object, version: int) -> int:
-    """Return the rules version that a creator or a host gives to a cluster whose members all support `version`.
+def cluster_level(level: int) -> int:
+    """Return the feature level of a cluster that a library with this `level` creates or hosts."""
+    return max(level - 1, 0)
 
-    A room's state machine sets `cluster_version_limit` below its `version`, so that older programs can still join.
-    It can be a member of a cluster that is already beyond the limit. The attribute is not public.
-    """
-    return min(version, getattr(machine, "cluster_version_limit", version))
+
+def as_founder(versions: Versions) -> Versions:
+    """Return the versions with which a member creates a cluster. It announces its own level afterward."""
+    return replace(versions, level=cluster_level(versions.level))
 
 
 def incompatibility(versions: Versions, version: int, level: int) -> str | None:
@@ -102,9 +102,7 @@ def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
     needed = MIN_LEVEL[kind]
     if needed <= cluster_info.level:
         return None
-    behind = [info.name for info in cluster_info.members.values() if info.versions.level < needed]
-    who = f"; these members must update first: {', '.join(behind)}" if behind else ""
-    return f"this needs library feature level {needed}, but the cluster is at level {cluster_info.level}{who}"
+    return f"this needs library feature level {needed}, but the cluster has {cluster_info.level}; update the host"
 
 
 class Kinds:
@@ -115,8 +113,6 @@ class Kinds:
 
     def __init__(self, level: int) -> None:
         self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
-        self.requested_actions = REQUESTED_ACTIONS if level == FEATURE_LEVEL else self.actions
-        """The codec with which the host decodes the actions that other members request."""
 
     def record(self, data: bytes) -> object:
         """Decode the data of a log entry into a record.

@@ -37,8 +37,6 @@ class WorldCodec(ABC):
     """The modules that `room_clock` names."""
     has_variables = False
     """Whether `installed` does anything. It then waits for `VARIABLE_LOCK`."""
-    needs_new_format = False
-    """Whether the model has an entry that failover 0.4.0 lacks, and that changes the stored bytes."""
 
     @abstractmethod
     def capture(self, world: World) -> bytes:

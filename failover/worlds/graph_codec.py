@@ -90,7 +90,6 @@ class GraphCodec(WorldCodec):
         self.shape = self.layout.digest
         transients = sorted((each.owner.__name__, each.name) for each in self.catalog.transients)
         self.types_digest = Layout("objects", f"{digest} {transients}", self.variables.names).digest
-        self.needs_new_format = bool(self.variables or self.catalog.statics)
         self._advice = StaticAdvice(self.catalog, self.notices)
         self._write_root: Callable[..., Written] = partial(write, self.catalog, self.constants)
         if self.catalog.statics:

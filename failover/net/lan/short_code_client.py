@@ -42,7 +42,7 @@ SEARCH_TIMEOUT_S = 12.0
 """How long the client tries while an exchange is unfinished, in seconds.
 
 After too many wrong codes, a server checks only one code every 5 seconds. This timeout is long enough to wait
-through two of those pauses. A server with an older library pauses after every wrong code, and sends no rejection.
+through two of those pauses.
 """
 QUERY_INTERVAL_S = 0.25
 """The interval between discovery queries. It is short because broadcasts are often lost, especially on Wi-Fi."""

@@ -22,8 +22,7 @@ No reply is larger than its request, so a server cannot be used to amplify a flo
 A code can also be *listed*, which makes it public on the LAN. A client finds listed codes by broadcasting LIST.
 Each server with a listed code replies with LISTED, which contains the code and a title. Other servers ignore LIST.
 The end of the query's nonce selects one application (see `list_nonce`). A server that has the requested
-application id replies with MATCHED instead of LISTED. The client can then tell it from an older server, which
-replies to every query.
+application id replies with MATCHED instead of LISTED.
 
 Neither side does any I/O: both send through a `transmit` callback. docs/internals/short-codes.md explains the
 design.
@@ -115,19 +114,13 @@ def split_untrusted(data: bytes) -> tuple[int, bytes, bytes]:
 
 
 def list_nonce(entropy: Entropy, application_id: str) -> bytes:
-    """Create the nonce of a LIST query for the games with this application id, or without an id if it is "".
-
-    The filter is part of the nonce because older servers drop a query that differs in any other byte.
-    """
+    """Create the nonce of a LIST query for the games with this application id, or without an id if it is ""."""
     return entropy(_RANDOM_SIZE) + _filter(application_id)
 
 
 def listing_kind(nonce: bytes, application_id: str) -> int | None:
     """Return the kind of reply that a server with this application id sends to a LIST query, or None for none."""
-    wanted = nonce[_RANDOM_SIZE:]
-    if not wanted.startswith(_FILTER_MARK):
-        return LISTED  # an older client, which has no filter and knows no other kind of reply
-    if wanted != _filter(application_id):
+    if nonce[_RANDOM_SIZE:] != _filter(application_id):
         return None
     return MATCHED if application_id else LISTED
 

@@ -55,7 +55,6 @@ class CodeLister:
         call: Broadcasts a datagram to the LAN.
         now: The start time of the search.
         application_id: The application whose games to list, or "" for the games that have no id.
-        include_legacy: Whether to accept the replies of older servers, which ignore `application_id`.
     """
 
     def __init__(
@@ -66,7 +65,6 @@ class CodeLister:
         call: Callable[[bytes], None],
         now: float,
         application_id: str = "",
-        include_legacy: bool = False,
     ) -> None:
         self.counters: Counter[str] = Counter()
         """The number of dropped datagrams, by reason."""
@@ -74,8 +72,7 @@ class CodeLister:
         """The time at which the search ends. `games` does not change after that."""
         self._broadcast = call
         self._nonce = list_nonce(entropy, application_id)
-        self._kinds = (LISTED, MATCHED) if application_id else (LISTED,)
-        self._accepts_unfiltered = include_legacy or not application_id
+        self._kind = MATCHED if application_id else LISTED
         self._query_times = [now + part * within_s for part in QUERY_SCHEDULE]
         self._games: dict[Address, ListedGame] = {}
 
@@ -110,10 +107,8 @@ class CodeLister:
             if now >= self.over_at:
                 raise MalformedBytes("listed: too late")
             kind, nonce, body = split_untrusted(data)
-            if kind not in self._kinds or nonce != self._nonce:
+            if kind != self._kind or nonce != self._nonce:
                 raise MalformedBytes("listed: not asked for")
-            if kind == LISTED and not self._accepts_unfiltered:
-                raise MalformedBytes("listed: no application id")
             code, title = split_listing_untrusted(body)
             shown = displayed_title(title)
             if not shown:

@@ -177,9 +177,7 @@ class HandshakeInitiator:
         if targets:
             try:
                 datagram = self._new_attempt(targets)
-            # The peer's public key is invalid. The current version of the library refuses to admit such a peer, so
-            # a host with an older version must have admitted it.
-            except MalformedBytes:
+            except MalformedBytes:  # a cluster that the first release has stored can have an invalid public key
                 context.counters["peer: unusable key"] += 1
                 self.deadline = INFINITE
                 return

@@ -17,11 +17,7 @@ from failover.net.frames import CHUNK_SIZE
 
 BATCH_SIZE_MAX = 1 << 20
 CONCURRENT_BATCHES_MAX = 32
-"""How many batches may be unacknowledged. A loop at 60 Hz needs one for every 17 ms of round-trip time.
-
-Receivers up to failover 0.3.0 keep only four incomplete batches. Chunks are sent in order, so they exceed that
-only if five batches lose a chunk within a round trip. Raft then sends the oldest again.
-"""
+"""How many batches may be unacknowledged. A loop at 60 Hz needs one for every 17 ms of round-trip time."""
 BATCHES_WAITING_MAX = 64
 BATCHES_WAITING_BYTES_MAX = 8 << 20
 """The maximum total size of the large messages (batches) that are queued for one peer, in bytes.

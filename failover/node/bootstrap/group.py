@@ -31,8 +31,7 @@ SECRET_SIZE_MIN = 16
 FIRST_BYTE, MEMBER_FIRST_BYTE = FIRST_BYTES = (b"G", b"M")
 """The possible first bytes of a bootstrap datagram. All other datagrams start with a byte from 1 to 15.
 
-`MEMBER_FIRST_BYTE` marks the messages that older releases do not know. Those releases drop such a datagram
-silently. With `FIRST_BYTE`, they would warn that the sender has a different secret.
+`MEMBER_FIRST_BYTE` marks the message types that the first release lacked, and is part of their wire format.
 """
 NONCE_SIZE = 12
 QUEUED_DATAGRAMS_MAX = 64

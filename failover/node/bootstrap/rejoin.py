@@ -96,7 +96,7 @@ class Rejoin:
     """
     contacts: Annotated[tuple[MemberInfo, ...], MaxSize(REJOIN_CONTACTS_MAX)]
     is_by_request: bool
-    """Whether the contacts understand `RejoinRequest`. Those with library version 0.2 need a `JoinRequest`."""
+    """Unused, but part of the stored format. It is written as True, because 0.7.0 reads it."""
     attempts: int
     """How many times to wait for the other generation's host."""
 
@@ -200,20 +200,21 @@ async def rejoin(
     contacts = [each for each in contacts if each.addresses or as_joiner][:CONTACTS_MAX]
     if not contacts or known.generation != plan.left or not _covers_log(plan, storage):
         return Stayed()
-    request = join_client.request
-    if plan.is_by_request:
-        is_witness, was_member = isinstance(request, JoinAsWitness), plan.generation in plan.been
-        request = RejoinRequest(
-            entropy(NONCE_SIZE), request.name, request.addresses, request.versions, is_witness, was_member
-        )
+    own = join_client.request
+    request = RejoinRequest(
+        entropy(NONCE_SIZE),
+        own.name,
+        own.addresses,
+        own.versions,
+        is_witness=isinstance(own, JoinAsWitness),
+        was_member=plan.generation in plan.been,
+    )
     try:
         answer = await _ask(join_client, contacts, request, plan.attempts, as_joiner)
     except NotAdmitted as error:
         if plan.generation not in plan.been and as_joiner is None:
             raise
-        log.warning(
-            "cannot return to the other game, whose host may need a newer version of the library: %s", error
-        )
+        log.warning("cannot return to the other game: %s", error)
         storage.set_note(NOTE_REFUSED_BY, plan.generation)
         return Stayed(str(error))
     except Unreachable:
@@ -223,8 +224,7 @@ async def rejoin(
             plan.generation.hex()[:6],
         )
         return Stayed()
-    if isinstance(answer, JoinAccepted):  # the memberships up to the fork are the ones that list this member
-        answer = RejoinAccepted(b"", Term(0), LogIndex(plan.fork_index + 1), answer)
+    assert isinstance(answer, RejoinAccepted)
     accepted = answer.accepted
     if accepted.generation != plan.generation:
         log.warning(

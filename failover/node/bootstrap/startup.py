@@ -50,8 +50,8 @@ from failover.raft.membership import Membership
 from failover.raft.messages import Entry
 from failover.state.application import Application
 from failover.state.log_records import RECORDS, Founding, MemberInfo, Versions
+from failover.state.versions import as_founder
 from failover.state.versions import check as check_versions
-from failover.state.versions import limit_upgrade
 from failover.storage.contract import Identity, Storage
 from failover.storage.memory import MemoryStorage
 from failover.util.trio_tools import open_unwrapping_nursery
@@ -248,7 +248,7 @@ async def bootstrap_group(
     if known_cluster(storage) is not None:
         return start
     addresses = all_addresses(start.addresses, transport.real)
-    contact = GroupBootstrap(channel, storage, start.name, addresses, start.versions)
+    contact = GroupBootstrap(channel, storage, start.name, addresses, as_founder(start.versions))
     ticket = await contact.run(start.promise_ceiling_s)
     return replace(start, ticket=Ticket.parse(ticket) if ticket is not None else None)
 
@@ -268,9 +268,7 @@ async def open_identity(
         identity.member, start.name, all_addresses(start.addresses, transport.real), start.versions
     ).sanitized()
     if start.ticket is None and storage.get_note(NOTE_CLUSTER) is None:
-        # A cluster starts at its founder's newest version. The running member then announces its full range.
-        versions = replace(info.versions, newest=limit_upgrade(start.machine, info.versions.newest))
-        founder = replace(info, versions=versions)
+        founder = replace(info, versions=as_founder(info.versions))
         _create_cluster(storage, identity, founder, start.promise_ceiling_s, surroundings.entropy)
     fall_back_if_asked(storage, surroundings.entropy)
     known = known_cluster(storage)

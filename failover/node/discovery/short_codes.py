@@ -255,7 +255,7 @@ async def _ticket_from_lan(
     if seeker.is_undecided:
         raise Unreachable(
             "a game on this network responded, but did not accept or reject the short code in time; it may be "
-            "busy, so try again (a game with an older version also responds like this to another game's code)",
+            "busy, so try again",
             cause="no_response",
             player_text="A game on this network is too busy to check that code. Try again.",
         )
@@ -291,9 +291,7 @@ async def listed_games(
             number of games is unknown.
         application_id: return only the games whose state machine has this `application_id`. By default, only games
             without an id are returned.
-        include_legacy: also return the listings of older library versions, which carry no id and may therefore
-            belong to any game. Use this if you released your game before it had an id. Without `application_id`,
-            these listings are always returned.
+        include_legacy: has no effect.
         bind: the local address to send from, or "0.0.0.0" for all interfaces.
         surroundings: replaces the clock, the RNG and the sockets in tests. None uses the real system.
 
@@ -321,7 +319,6 @@ async def listed_games(
         call=rendezvous.call,
         now=world.clock(),
         application_id=application_id,
-        include_legacy=include_legacy,
     )
     try:
         while world.clock() < lister.over_at:

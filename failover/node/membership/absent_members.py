@@ -19,7 +19,6 @@ from failover.ids import MemberId
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core
 from failover.state.cluster_info import ClusterInfo
-from failover.state.versions import limit_upgrade
 
 INACTIVE_MAX = 40
 """The maximum number of inactive members.
@@ -78,10 +77,8 @@ class AbsentMembers:
         if len(inactive) > INACTIVE_MAX:
             return self._longest_disconnected(inactive)
         due = replace(cluster_info, members=self._context.active_members()).supported_by_all()
-        version = max(cluster_info.version, limit_upgrade(self._context.replica.machine, due.version))
         for member in inactive:
-            versions = cluster_info.members[member].versions
-            if versions.newest < version or versions.level < due.level:
+            if cluster_info.members[member].versions.newest < due.version:
                 return member
         return None
 

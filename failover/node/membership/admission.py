@@ -24,7 +24,7 @@ DIFFERENT_START = (
 def application_mismatch(replica: Replica, addresses: tuple[str, ...]) -> str | None:
     """Return the reason to refuse a joiner that runs another application, given its request's address list.
 
-    Witnesses and joiners with an older library do not describe their application, and are never refused here.
+    A witness does not describe its application, and is never refused here.
     """
     claimed = Application.claimed_in(addresses)
     if claimed is None or claimed.id_hash == replica.application.id_hash:

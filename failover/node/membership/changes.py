@@ -18,8 +18,7 @@ A system action is a request that the library handles itself, such as an admissi
 action to the host. A joiner is not a member yet, so it contacts a member, which forwards the request (see
 `joiners`). The host then proceeds as follows:
 
-1. The host refuses the action if the sender is not allowed to request it. The host also refuses if any member's
-   library version does not support the action.
+1. The host refuses the action if the sender is not allowed to request it, or if it needs a higher feature level.
 2. For an admission, the host checks the joiner's invite and versions, and the state machine's rules (see
    `admission`). If joiners need approval, the host also asks the application (see `join_approval`).
 3. The host queues admissions, removals and new invites. It appends all other actions immediately.
@@ -39,8 +38,8 @@ the departing member still votes and receives the log. The host therefore append
 phase has ended. New invites also wait for the end of the phase, because each invite contains a secret.
 `ClusterInfo` records that new secrets are due, so that the next host can create them after a host migration.
 
-While no change is in progress, the host also upgrades the cluster to the newest application version and library
-features that all members support.
+While no change is in progress, the host also upgrades the cluster to the newest application version that all
+members support. A cluster that is too old for the host itself is upgraded first, without waiting for any member.
 """
 
 import logging
@@ -63,6 +62,7 @@ from failover.state.cluster_info import ADMITTED, MEMBERS_MAX, ClusterInfo
 from failover.state.log_records import (
     ACTIONS,
     RECORDS,
+    REQUESTED_ACTIONS,
     USES_MAX,
     Admit,
     AdmitWitness,
@@ -78,7 +78,7 @@ from failover.state.log_records import (
     UpdateAddresses,
     UpgradeVersion,
 )
-from failover.state.versions import feature_gate_error, incompatibility, limit_upgrade
+from failover.state.versions import cluster_level, feature_gate_error, incompatibility
 
 log = logging.getLogger("failover")
 
@@ -127,6 +127,10 @@ class MembershipChanges:
         """The log index of the latest cluster version upgrade that this host has appended. Admissions wait until
         that entry is applied, so that joiners are checked against the new version.
         """
+        self._minimum = UpgradeVersion(
+            getattr(self._replica.machine, "cluster_version_min", 1), cluster_level(self._replica.versions.level)
+        )
+        """The oldest cluster that this program hosts. Only a room's state machine has that private attribute."""
         self._checked_info: ClusterInfo | None = None
         """The last `ClusterInfo` that the host checked without finding any work to do.
 
@@ -139,7 +143,7 @@ class MembershipChanges:
     def on_request(self, caller: Caller, body: bytes) -> None:
         """Validate a requested system action, such as an admission, then refuse, queue or append it."""
         try:
-            action = self._replica.kinds.requested_actions.decode_untrusted(body)
+            action = REQUESTED_ACTIONS.decode_untrusted(body)
         except MalformedBytes:
             self._session.refuse(caller, "the host does not support this action")
             return
@@ -186,6 +190,13 @@ class MembershipChanges:
 
         This covers queued membership changes, secret rotation, evictions and version upgrades.
         """
+        cluster_info = self._replica.cluster_info
+        if cluster_info is None:
+            return
+        if cluster_info.version < self._minimum.version or cluster_info.level < self._minimum.level:
+            if self._is_idle():
+                self._upgrade_to_minimum(cluster_info)
+            return
         if self._returning and self._is_idle() and self._activate(self._returning[0]):
             del self._returning[0]
         for change in tuple(self._changes):
@@ -195,9 +206,6 @@ class MembershipChanges:
             # change stays in the queue, and the loop moves on to the next change.
             if self._begin(change) and change in self._changes:
                 self._changes.remove(change)
-        cluster_info = self._replica.cluster_info
-        if cluster_info is None:
-            return
         if (
             cluster_info.are_new_secrets_due
             and not self._replica.only_evictions_since_rotation
@@ -210,7 +218,7 @@ class MembershipChanges:
             else:
                 self._upgrade_version(cluster_info)
         if len(self._membership.members) > MEMBERS_MAX and self._is_idle():
-            self._make_room()  # a previous host with an older library version might have exceeded the limit
+            self._make_room()  # a cluster that the first release has stored can exceed the limit
 
     @property
     def _membership(self) -> Membership:
@@ -227,7 +235,7 @@ class MembershipChanges:
         if self._membership.is_joint or self._appended_secrets_version >= version:
             return
         if feature_gate_error(NewSecrets, cluster_info) is not None:
-            return  # the secrets are rotated later, once all members support rotation
+            return  # a host with a newer library rotates them
         entropy = self._surroundings.entropy
         secrets = Secrets(version, SecretKey(entropy(32)), SecretKey(entropy(32)))
         if self._propose(None, NewSecrets(secrets)) is not None:
@@ -235,13 +243,28 @@ class MembershipChanges:
             # log entry is waiting to be applied.
             self._appended_secrets_version = version
 
+    def _upgrade_to_minimum(self, cluster_info: ClusterInfo) -> None:
+        """Upgrade the cluster past the members that are too old for this host, which may never return.
+
+        In every release, an upgrade takes effect only as far as all members have announced their support. The host
+        therefore announces that on their behalf. Such a member stops with `WrongVersion` when it applies the
+        upgrade, so it can neither misread later entries nor host. It keeps its place and its storage.
+        """
+        for info in cluster_info.members.values():
+            newest = max(info.versions.newest, self._minimum.version)
+            level = max(info.versions.level, self._minimum.level)
+            versions = replace(info.versions, newest=newest, level=level)
+            if versions != info.versions:
+                self._propose(None, UpdateAddresses(replace(info, versions=versions)))
+        if (index := self._propose(None, self._minimum)) is not None:
+            self._upgrade_index = index
+
     def _upgrade_version(self, cluster_info: ClusterInfo) -> None:
-        """Upgrade the cluster to the newest application version and library features that all members support."""
+        """Upgrade the cluster to the newest application version that all members support."""
         counts_former = getattr(self._replica.machine, "waits_for_former_members", False)
-        due = cluster_info.supported_by_all(counts_former=counts_former)
-        version = max(cluster_info.version, limit_upgrade(self._replica.machine, due.version))
-        due = UpgradeVersion(version, due.level)
-        is_upgrade = (due.version, due.level) != (cluster_info.version, cluster_info.level)
+        supported = cluster_info.supported_by_all(counts_former=counts_former)
+        due = UpgradeVersion(supported.version, cluster_info.level)
+        is_upgrade = due.version != cluster_info.version
         # Check that the running program really supports the new version. The cluster has a record of the versions
         # that this member supports, but a different build might have written that record using the same storage.
         if not is_upgrade or incompatibility(self._replica.versions, due.version, due.level) is not None:

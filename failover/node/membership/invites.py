@@ -6,7 +6,7 @@ from typing import SupportsFloat
 
 import trio
 
-from failover.errors import OutcomeUnknown, Refused, UsageError
+from failover.errors import OutcomeUnknown, UsageError
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.tickets import INVITE_SECRET_SIZE, Ticket
 from failover.node.membership.own_address import OwnAddress
@@ -82,8 +82,5 @@ class Invites:
         The returned expiry time is computed from this computer's clock, so it may differ from the host's value.
         """
         invite = asked.from_now(self._context.surroundings.unix_time())
-        try:
-            await self._requests.act(asked)
-        except Refused:  # older hosts do not accept a lifetime, so retry with an absolute expiry time
-            await self._requests.act(invite)
+        await self._requests.act(asked)
         return invite

@@ -19,7 +19,7 @@ from failover.messages import (
     RejoinRequest,
 )
 from failover.net.frames import MESSAGE_SIZE_MAX
-from failover.node.membership.admission import REASON_SIZE_MAX, application_mismatch
+from failover.node.membership.admission import REASON_SIZE_MAX
 from failover.node.requests.client import RequestClient, Undecided
 from failover.node.requests.reads import ReadBarriers
 from failover.node.runtime.context import NodeContext
@@ -54,8 +54,6 @@ class Joiners:
             self._send(
                 joiner, JoinRefused("the join request's invite does not match the ticket that was used to connect")
             )
-        elif (reason := self._application_mismatch(request)) is not None:
-            self._send(joiner, JoinRefused(reason))
         else:
             self._forward(joiner, request)
 
@@ -65,13 +63,6 @@ class Joiners:
         elif len(self._pending) < JOINERS_MAX:
             self._pending[joiner] = request
             self._context.nursery.start_soon(self._forward_to_host, joiner, request)
-
-    def _application_mismatch(self, request: JoinRequest) -> str | None:
-        """Check the joiner's application id here as well, because a host with an older library cannot."""
-        replica = self._context.replica
-        if not replica.application_id or replica.cluster_info is None:
-            return None
-        return application_mismatch(replica, request.addresses)
 
     async def _forward_to_host(self, joiner: MemberId, request: JoinRequest) -> None:
         info = MemberInfo(joiner, request.name, request.addresses[:8], request.versions)
@@ -98,14 +89,7 @@ class Joiners:
 
     async def _readmit(self, info: MemberInfo, request: RejoinRequest) -> None:
         context = self._context
-        try:
-            await self._requests.act(Readmit(info, request.invite, request.is_witness))
-        except Refused:
-            # A host with an older library refuses every `Readmit`. Its ordinary admission is safe only for a
-            # member that has never voted in this generation.
-            if request.was_member:
-                raise
-            await self._requests.act((AdmitWitness if request.is_witness else Admit)(info, b""))
+        await self._requests.act(Readmit(info, request.invite, request.is_witness))
         with trio.move_on_after(context.settings.request_timeout_s):
             await self._reads.barrier()
             assert context.replica.cluster_info is not None

@@ -5,8 +5,8 @@ to each other. NAT hole punching needs a third member to carry the addresses, an
 Every member therefore connects to every other member in advance.
 
 Each member sends the others a `LinkReport` that lists the connected members which it does not reach directly. A
-link that neither end reports counts as direct. A fully connected cluster therefore sends no reports, and links
-between members with an older library are assumed to work. If the two ends disagree, the worse report counts.
+link that neither end reports counts as direct. A fully connected cluster therefore sends no reports. If the two
+ends disagree, the worse report counts.
 
 Reports are not acknowledged. A new report is retransmitted with exponential backoff, and then repeated slowly for
 as long as it lists any member. A report that is no longer repeated expires.

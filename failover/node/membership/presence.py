@@ -5,14 +5,12 @@ Only the leader is in regular contact with every member, so the leader decides a
 after a restart.
 
 A follower subscribes with a `PresenceAck` whenever it gets a leader. The leader then retransmits each new report
-until the follower acknowledges it. An idle cluster therefore sends nothing, and a follower with an older library,
-which never subscribes, receives nothing.
+until the follower acknowledges it. An idle cluster therefore sends nothing.
 
 Where there is no report, a member judges by the datagrams that it receives itself:
 
 - The leader judges all members, and a follower judges the leader. Heartbeats provide the traffic.
 - A member without a leader judges all members. It asks them for their member lists twice a second.
-- A leader with an older library sends no reports. Its followers judge each other by keepalives, which is slow.
 
 Two rules keep a host migration from changing anything. Silence counts only from the moment at which a member began
 to expect traffic, and a new leader leaves a member out of its reports until it has evidence of its own.

@@ -19,8 +19,7 @@ from failover.rooms.events import MoveRejected, SeatRequested
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.player.requests import send_command
 from failover.rooms.player.seat_requests import screen_number
-from failover.rooms.protocol.answers import CANNOT_APPROVE
-from failover.rooms.protocol.commands import KEY_SIZE, MALFORMED, AnswerClaim
+from failover.rooms.protocol.commands import KEY_SIZE, AnswerClaim
 from failover.rooms.protocol.view import RoomView
 
 log = player_logger()
@@ -122,8 +121,6 @@ class Approvals:
                 outcome = await send_command(self._member, command)
         except trio.TooSlowError, Closed, OutcomeUnknown:
             return "The game is paused or closed, so your answer has not been confirmed."
-        if outcome.error == MALFORMED:
-            return CANNOT_APPROVE
         if outcome.error is not None:
             return outcome.error
         if command.is_approved:

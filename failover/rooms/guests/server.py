@@ -72,11 +72,6 @@ class GatewayServer:
     async def run(self, member: Member[RoomView], link: Link) -> None:
         """Serve guests from when the member has caught up until it stops."""
         await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
-        with trio.move_on_after(ADDRESS_POLL_S):
-            await _wait_until_current(member)
-        if not member.state.is_current:
-            log.warning("phones cannot join until every player has opened this room with the newer library")
-            await _wait_until_current(member)
         gateway = Gateway(
             self._schema, self._options, self._pages, member, link, self._surroundings.unix_time, self._on_bug
         )
@@ -212,11 +207,6 @@ async def _serve(limiter: ConnectionLimiter, listeners: list[trio.SocketListener
     finally:
         for listener in listeners:
             listener.socket.close()
-
-
-async def _wait_until_current(member: Member[RoomView]) -> None:
-    while not member.state.is_current:  # noqa: ASYNC110  # a change of the cluster's version notifies nothing
-        await trio.sleep(RETRY_S)
 
 
 def _terminal_qr_code(url: str) -> str:

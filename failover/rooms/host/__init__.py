@@ -11,7 +11,6 @@ The first six modules decide what a command does. They do no I/O, so `LocalRoom`
     guest_presence.py   decides which guests are connected, and for how long the room waits
     appending.py        appends entries to the log
     stalls.py           keeps slow calls off the clock
-    host_clock.py       stops the cluster's time together with the game's clock
     loop_times.py       finds out why a loop is behind
     loop_log.py         logs each problem of a loop once
     checkpoints.py      decides when streamed ticks enter the log

@@ -12,7 +12,7 @@ import trio
 from failover import Host, NotHost, OutcomeUnknown
 from failover.logs import player_logger
 from failover.rooms.game import InvalidMove, Player, RoomRandom
-from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.host.proposer import Proposer
 from failover.rooms.host.stalls import off_the_clock
 from failover.rooms.protocol.answers import parse_answer_untrusted
 from failover.rooms.protocol.commands import BotMove, Move
@@ -40,7 +40,7 @@ InThread = Callable[[Callable[[], Any]], Awaitable[Any]]
 async def run_during_matches(
     schema: Schema,
     host: Host[RoomView],
-    proposer: CommandRunner,
+    proposer: Proposer,
     on_bug: OnBug,
     call: InThread,
     streamed: StreamedStates,
@@ -126,7 +126,7 @@ class _MatchHost:
         self,
         schema: Schema,
         host: Host[RoomView],
-        proposer: CommandRunner,
+        proposer: Proposer,
         match: int,
         call: InThread,
         streamed: StreamedStates,

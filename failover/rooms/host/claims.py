@@ -61,8 +61,6 @@ def answer(draft: Draft, command: AnswerClaim, owner: Player) -> None:
     withdraw(draft, claim.token_hash)
     if not command.is_approved:
         return
-    if draft.room.find_guest(claim.token_hash) is not None:  # an older host has admitted it under another name
-        raise InvalidMove("That phone has joined under another name. Decline its request.")
     _set_rights(draft, {claim.token_hash}, can_take_back=True)
     _hand_over(draft, claim.guest_id, claim.token_hash)
 

@@ -7,7 +7,7 @@ disconnects none of its guests.
 A guest without reports is first away, and after `Game.guest_away_s` absent. Only an owner frees the seat.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 
 from failover import Host
 from failover.rooms.protocol.commands import Expire, Presence
@@ -31,9 +31,8 @@ def encode_report(guest_ids: Iterable[bytes]) -> bytes:
 class GuestPresence:
     """Tracks the guests for one period as host. A guest who is connected at first sight gets `ABSENT_S`."""
 
-    def __init__(self, host: Host[RoomView], clock: Callable[[], float]) -> None:
+    def __init__(self, host: Host[RoomView]) -> None:
         self._host = host
-        self._clock = clock
         self._reported_at: dict[bytes, float] = {}
         self._checked_at = 0.0
         self._deadlines: dict[bytes, float] = {}
@@ -43,7 +42,7 @@ class GuestPresence:
         """Read the new reports, and return each guest's id, name and whether they are connected."""
         if not room.guests:
             return []
-        now = self._clock()
+        now = self._host.time
         guests = [each for each in room.people if each.is_guest]
         times = {each.id: now for each in guests if each.is_connected}
         if now - self._checked_at < STALL_S:
@@ -56,7 +55,7 @@ class GuestPresence:
 
     def expired(self, room: RoomState, away_s: float) -> list[Expire]:
         """Return a command for each guest who has been away for `away_s`, and for each claim that is too old."""
-        now = self._clock()
+        now = self._host.time
         waits = {each.token_hash: CLAIM_S for each in room.claims}
         if room.away:
             waits |= {each.id: away_s for each in room.people if room.is_away(each)}

@@ -19,7 +19,7 @@ import itertools
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 import trio
 
@@ -31,7 +31,6 @@ from failover.rooms.host.branches import adopt_streamed, new_branch
 from failover.rooms.host.checkpoints import Checkpoints
 from failover.rooms.host.draft import Pace
 from failover.rooms.host.guest_presence import GuestPresence
-from failover.rooms.host.host_clock import HostClock
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.referee import LiveSource, Referee
 from failover.rooms.host.stalls import STALL_S, off_the_clock
@@ -39,12 +38,10 @@ from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
 from failover.rooms.protocol.answers import Answer, Outcome
 from failover.rooms.protocol.changes import RoomConverter, encode_change, encode_room
-from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates
-from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.schema import Schema
 from failover.util.signals import Signal
@@ -59,16 +56,6 @@ that barely delay the other players.
 """
 BATCH_MIN_S = 0.001
 BATCH_MAX_S = 0.02
-
-
-class CommandRunner(Protocol):
-    """What the host's tasks need of a `Proposer`, whose methods document these."""
-
-    @property
-    def has_timeouts(self) -> bool: ...
-    async def answer(self, request: Request) -> None: ...
-    async def commit(self, command: Command) -> bytes: ...
-    async def update(self) -> None: ...
 
 
 class Proposal(NamedTuple):
@@ -114,8 +101,7 @@ class Proposer:
         """The cluster time at which `advance` is due."""
         self.rescheduled = Signal()
         """Notified when `deadline` becomes earlier."""
-        self._clock = HostClock(host)
-        self._guests = GuestPresence(host, self._clock.running_time)
+        self._guests = GuestPresence(host)
         self._lock = trio.StrictFIFOLock()
         """Held from running a command until its change is proposed, so that the changes enter the log in order."""
         self._draws = itertools.count()
@@ -130,8 +116,6 @@ class Proposer:
         self._stream = stream
         self._on_command = on_command
         self._checkpoints = Checkpoints(self._room, self._room)
-        self._agreed = host.version
-        """The cluster's version when the working state was last reset, which selects the encoding."""
         self._last_rejected: int | None = None
         """`RoomView.last_rejected` when the working state was last reset, or None before the first reset."""
         self._may_have_proposed = False
@@ -150,7 +134,7 @@ class Proposer:
         command = parse_command_untrusted(request.body)
         async with self._lock:
             await self._catch_up()
-            if isinstance(command, commands.Tick | commands.WatcherTick) and self._is_current:
+            if isinstance(command, commands.Tick | commands.WatcherTick):
                 entry = self._entry(request.sender, plays=isinstance(command, commands.Tick))
                 if self._room.find(request.sender) is None:
                     self._people = None  # if the newcomer leaves at once, the list will look unchanged
@@ -239,11 +223,6 @@ class Proposer:
         room = self._room
         return bool(room.guests or room.claims or room.away) or len(self._absent_since) > room.absent_members
 
-    @property
-    def _is_current(self) -> bool:
-        """Whether every member supports protocol 3."""
-        return self._host.version >= PROTOCOL_VERSION
-
     async def _acquire_quickly(self) -> None:
         """`async with` would yield to trio, which polls for I/O, and so can lose the GIL to a busy renderer."""
         try:
@@ -259,7 +238,7 @@ class Proposer:
 
     async def _catch_up(self) -> None:
         """Prepare the working state for a command. A player's return thus always precedes their first command."""
-        if self._host.state.last_rejected != self._last_rejected or self._host.version != self._agreed:
+        if self._host.state.last_rejected != self._last_rejected:
             await self._start_from_committed_state()
         inputs = self._host.members, self._room.people
         had_timeouts = self.has_timeouts
@@ -271,11 +250,10 @@ class Proposer:
 
     async def _update_people(self) -> None:
         people = member_presence(self._host)
-        if self._is_current:
-            entered = {each.id for each in self._room.people}
-            await self._count_absent([each for each in people if each.id not in entered])
-            people = [each for each in people if each.id in entered]
-            people += self._guests.update(self._room)
+        entered = {each.id for each in self._room.people}
+        await self._count_absent([each for each in people if each.id not in entered])
+        people = [each for each in people if each.id in entered]
+        people += self._guests.update(self._room)
         if people != self._people:
             await self._propose(commands.Members(tuple(people)))
             self._people = people
@@ -284,7 +262,7 @@ class Proposer:
 
     async def _count_absent(self, newcomers: Sequence[Presence]) -> None:
         """Record how many of the newcomers have been disconnected for `ENTRY_S`."""
-        now = self._clock.running_time()
+        now = self._host.time
         absent = [each.id for each in newcomers if not each.is_connected]
         self._absent_since = {each: self._absent_since.get(each, now) for each in absent}
         count = sum(now - since >= ENTRY_S for since in self._absent_since.values())
@@ -293,17 +271,15 @@ class Proposer:
 
     async def _start_from_committed_state(self) -> None:
         """Replace the working state with the committed one or a safe successor, fitted to this program's rules."""
-        if self._may_have_proposed:
-            await wait_for_proposals(self._host)
+        if self._may_have_proposed:  # wait until all proposals are applied, by committing one more entry
+            await appending.commit(self._host, encode_command(commands.Tick()))
         self._may_have_proposed = True
         self._people = None
         view = self._host.state
-        agreed = self._host.version
         must_stop_clock = self._must_stop_clock and view.room.phase == "playing"
-        self._clock.hold(must_stop_clock or view.room.clock.is_stopped)
         start = adopt_streamed(self._host, self._streamed)
         with off_the_clock(self._host):
-            room = _without_idle_offset(self._migrate(start))
+            room = self._migrate(start)
         if must_stop_clock:
             room = replace(room, clock=room.clock.stopped(room.clock.read(room.time)))
         self._must_stop_clock = False
@@ -312,18 +288,17 @@ class Proposer:
         branch = new_branch(self._host) if self.schema.is_streamed else b""
         is_fitted = room is not start
         # A delta names its base by revision, so another encoding of the same room needs a new revision too.
-        if is_fitted or room.branch != branch or self._encode(room, agreed) != view.encoded:
+        if is_fitted or room.branch != branch or encode_room(room, self._converter) != view.encoded:
             room = replace(room, branch=branch, revision=start.revision + 1)
             if is_fitted or not branch:  # a new branch alone can share the change that lists the members
-                await self._commit_start(view, room, agreed)
+                await self._commit_start(view, room)
         self._room = room
         self._checkpoints = Checkpoints(view.room, room)
         self._last_rejected = view.last_rejected
-        self._agreed = agreed
         self._reschedule()
 
-    async def _commit_start(self, view: RoomView, room: RoomState, agreed: int) -> None:
-        encoded = self._encode(room, agreed)
+    async def _commit_start(self, view: RoomView, room: RoomState) -> None:
+        encoded = encode_room(room, self._converter)
         if view.room.version:
             change = encode_change(view.room.revision, view.encoded, encoded, b"")
         else:  # a room's first change holds all of it, and depends on nothing earlier in the log
@@ -331,9 +306,6 @@ class Proposer:
         await self.wait_for(await self._append(change, None))
         self._encoded = encoded
         self._encoded_revision = room.revision
-
-    def _encode(self, room: RoomState, agreed: int) -> bytes:
-        return encode_room(room, agreed, self.schema.protocol_version, self._converter)
 
     async def _propose(
         self, command: Command, request: Request | None = None, sender: bytes | None = None
@@ -379,7 +351,7 @@ class Proposer:
         self, room: RoomState, answer: Answer, moves: object, request: Request | None
     ) -> Proposal:
         before = self._room
-        room = _without_idle_offset(self._checkpoints.with_events(before, room))
+        room = self._checkpoints.with_events(before, room)
         proposal = await self._propose_change(room, answer, moves, request)
         self._checkpoints.record_change(before, room)
         self._reschedule()
@@ -406,7 +378,7 @@ class Proposer:
     ) -> Proposal:
         reply = answer.encode()
         with self.log.timing_work():
-            encoded = self._encode(room, self._agreed)
+            encoded = encode_room(room, self._converter)
             change = encode_change(self._encoded_revision, self._encoded, encoded, reply, moves)
         index = await self._append(change, request)
         # Only now, because a task that is canceled while it appends must leave the working state as it was.
@@ -416,7 +388,6 @@ class Proposer:
         return Proposal(index, sum(map(len, change)), reply)
 
     def _reschedule(self) -> None:
-        self._clock.hold(self._room.clock.is_stopped)
         self._ticker.follow(self._room)
         deadline = min(self._ticker.next_call(self._room), self._entry_deadline())
         if deadline < self.deadline:
@@ -441,21 +412,6 @@ class Proposer:
         return await appending.propose(self._host, last_part, request)
 
 
-def _without_idle_offset(room: RoomState) -> RoomState:
-    """Between matches, let the game's clock catch up with the cluster's time, which a 0.4.0 host does not hold.
-
-    To the rules, that is only a longer break. During a match, it would use up a player's time.
-    """
-    if room.phase == "playing" or room.clock == GameClock():
-        return room
-    return replace(room, clock=GameClock())
-
-
 def member_presence(host: Host[RoomView]) -> list[Presence]:
     """Return the members of the cluster, except for a witness."""
     return [Presence(each.id, each.name, each.is_connected) for each in host.members if not each.is_witness]
-
-
-async def wait_for_proposals(host: Host[RoomView]) -> None:
-    """Wait until everything that this host has proposed is applied, by committing one more entry."""
-    await appending.commit(host, encode_command(commands.Tick()))

@@ -80,7 +80,7 @@ def update_members(draft: Draft, people: Sequence[Presence]) -> None:
 
 
 def _adopt_disconnected_guests(draft: Draft) -> None:
-    """Start the away period of the guests who went dark under an older host, which knows no such period."""
+    """Start the away period of the guests who were disconnected when 0.3.0 saved the room."""
     known = (*draft.room.away, *draft.room.expired)
     for person in draft.room.people:
         if draft.game.guest_away_s and person.is_guest and not person.is_connected and person.id not in known:

@@ -7,8 +7,9 @@ import trio
 from failover import Host, WrongVersion
 from failover.node.member_internals import HostInternals
 from failover.rooms.host.bots import InThread, run_during_matches
-from failover.rooms.host.proposer import CommandRunner
+from failover.rooms.host.proposer import Proposer
 from failover.rooms.protocol.streamed import StreamedStates
+from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.calls import OnBug
 from failover.rooms.rules.schema import Schema
@@ -20,7 +21,7 @@ PRESENCE_POLL_S = 0.25
 async def serve(
     schema: Schema,
     host: Host[RoomView],
-    proposer: CommandRunner,
+    proposer: Proposer,
     tasks: Iterable[Callable[[], Awaitable[None]]],
     on_misfit: Callable[[WrongVersion], None],
     on_bug: OnBug,
@@ -31,6 +32,8 @@ async def serve(
 
     If this program's rules cannot use the room's state, nothing is proposed, and `on_misfit` must close the room.
     """
+    while host.version < PROTOCOL_VERSION:  # the member is upgrading a room that an older library has hosted
+        await HostInternals(host).changed.wait()
     try:
         await proposer.update()
     except WrongVersion as error:
@@ -45,7 +48,7 @@ async def serve(
             await proposer.answer(request)
 
 
-async def _watch_presence(host: Host[RoomView], proposer: CommandRunner) -> None:
+async def _watch_presence(host: Host[RoomView], proposer: Proposer) -> None:
     poller = Poller(HostInternals(host).changed, PRESENCE_POLL_S)
     is_idle = False
     while True:

@@ -1,8 +1,8 @@
 """The frozen referee of protocol 1, which every member runs on the commands in the log.
 
-Its states must equal those of release 0.2.0 exactly, including that release's faults, because the members compare
-them. Release 0.3.0 also runs lobby moves under this protocol, so saved logs can contain those. Do not fix or
-extend anything here: a new command is rejected without a change to this file.
+Its states must equal those of release 0.2.0 exactly, including that release's faults, or a replay would change a
+saved game. Releases up to 0.7.0 also ran lobby moves under this protocol, so saved logs can contain those. Do not
+fix or extend anything here.
 """
 
 from collections.abc import Callable, Sequence

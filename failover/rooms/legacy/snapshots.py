@@ -10,7 +10,11 @@ _FIELDS = ("phase", "match", "players", "spectators", "game", "result", "timers"
 
 
 def dump_snapshot(room: RoomState) -> bytes:
-    """Encode a room as a snapshot of protocol 1."""
+    """Encode a room as a snapshot of protocol 1.
+
+    A new room is in this form until its first change. The host compares its digest with each joiner's, so other
+    bytes would lock out the previous release.
+    """
     plain: Any = ROOM.dump(room)
     fields = {name: plain[name] for name in _FIELDS}
     fields["game"] = decode_untrusted(room.game)

@@ -29,7 +29,7 @@ class FitCheck:
         if previous is None or _rules_of(previous) != _rules_of(room):
             self._known_forms.clear()
             dropped = check_readable(self._schema, room, is_from_peer=True)
-        elif not room.is_legacy and (self._state_is_due(previous, room) or self._lobby_is_due(previous, room)):
+        elif self._state_is_due(previous, room) or self._lobby_is_due(previous, room):
             dropped = check_contents(self._schema, room, is_from_peer=True)
         if dropped:
             raise WrongVersion(describe_drops(dropped))

@@ -51,10 +51,9 @@ def find_witness(member: Member[RoomView] | None, target: int | str | Player) ->
 async def remove_member(link: Link, target: bytes, member: Member[RoomView]) -> None:
     """Kick a person at a computer or the witness, and wait for the room's new state and code."""
     revoked = link.invitation.code_or_ticket
-    if not member.state.room.is_legacy:
-        outcome = await send_command(member, Ban(target))
-        if outcome.error:
-            raise InvalidMove(outcome.error)
+    outcome = await send_command(member, Ban(target))
+    if outcome.error:
+        raise InvalidMove(outcome.error)
     await _remove(member, MemberId(target))
     if member.state.room.public_id:  # the person may have received the guest code that the ban created
         await send_command(member, Ban(target))

@@ -24,7 +24,7 @@ from failover import (
     WrongVersion,
 )
 from failover.node.member_internals import MemberInternals
-from failover.rooms.events import MoveRejected, MovesDiscarded
+from failover.rooms.events import MovesDiscarded
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.copies import Copies
@@ -34,7 +34,7 @@ from failover.rooms.player.invitation import RoomInvitation
 from failover.rooms.player.lag import report_lag
 from failover.rooms.player.live import LiveValues
 from failover.rooms.player.notifier import Notifier
-from failover.rooms.player.outbox import MUST_UPDATE, Outbox
+from failover.rooms.player.outbox import Outbox
 from failover.rooms.player.publisher import Publisher
 from failover.rooms.player.requests import send_command
 from failover.rooms.player.seat_requests import SeatRequests
@@ -48,6 +48,9 @@ from failover.rooms.rules.schema import Schema
 from failover.rooms.stream.receiver import StateReceiver
 
 ENTRY_RETRY_S = 0.05
+CONVERSION_WAIT_S = 5.0
+"""A host with failover 0.7.0 converts a room of protocol 1 only once its last member has announced an update."""
+HOST_MUST_UPDATE = "The host has an older version of the game, and must update it."
 REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
 HOST_CANNOT_RECLAIM = (
@@ -240,13 +243,16 @@ class Link:
             if outcome.error and member.state.room.find(self.id) is None:
                 self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
                 return False
+        deadline = trio.current_time() + CONVERSION_WAIT_S
         while True:
             outcome = await send_command(member, Tick() if self._plays else WatcherTick())
-            if member.state.room.find(self.id) is not None:
-                if outcome.error:  # an older protocol has given the player a seat anyway
-                    self.notifier.queue(MoveRejected("watch", MUST_UPDATE))
+            if member.state.room.is_legacy:
+                if trio.current_time() > deadline:
+                    self.on_misfit(WrongVersion(HOST_MUST_UPDATE))
+                    return False
+            elif member.state.room.find(self.id) is not None:
                 return True
-            if outcome.error and member.state.is_current:
+            elif outcome.error:
                 self.on_misfit(NotAdmitted(outcome.error))
                 return False
             await trio.sleep(ENTRY_RETRY_S)

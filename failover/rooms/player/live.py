@@ -5,7 +5,7 @@ increases even across restarts, and then the encoded value. The value with the h
 
 In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not
 gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
-and so gets every value. A notice sorts before every key, so an older library takes it for a stale value.
+and so gets every value. A notice sorts before every key.
 A game's own server reports failing or slow saves in a notice: any value would mean that it has stopped.
 The messages of `copies` are notices too.
 """

@@ -16,11 +16,9 @@ from failover.rooms.events import MoveRejected
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.requests import KeyedRequest
-from failover.rooms.protocol.answers import CANNOT_APPROVE, OUTDATED, Outcome, batch_outcomes
+from failover.rooms.protocol.answers import OUTDATED, Outcome, batch_outcomes
 from failover.rooms.protocol.commands import (
     BATCH_MAX,
-    MALFORMED,
-    AnswerClaim,
     Batch,
     Command,
     Move,
@@ -28,7 +26,6 @@ from failover.rooms.protocol.commands import (
     Start,
     Watch,
 )
-from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import PAYLOAD_MAX
@@ -36,7 +33,6 @@ from failover.worlds.annotated.conversion import Mismatch
 
 PENDING_MAX = 256
 """How many calls may wait to be sent. Further calls are rejected."""
-MUST_UPDATE = "Every player must update the game before anyone can choose to watch."
 
 
 @dataclass(frozen=True)
@@ -136,20 +132,20 @@ class Outbox:
 
     async def _send_next(self, member: Member[RoomView], publish: Callable[[], None]) -> None:
         if self._in_flight is None:
-            calls, command = self._next_request(can_batch=member.state.is_current)
+            calls, command = self._next_request()
             self._in_flight = calls, KeyedRequest(member, command)
         calls, request = self._in_flight
         outcomes = await _outcomes_of(member, request, is_outdated=any(map(self._is_outdated, calls)))
         self._in_flight = None
         publish()
         for call, outcome in zip(calls, outcomes, strict=False):  # the host may have run only the first few
-            self._complete(call, outcome, member.state.room)
+            self._complete(call, outcome)
         self._remove_first(len(outcomes))
 
-    def _next_request(self, *, can_batch: bool) -> tuple[list[Call], Command]:
+    def _next_request(self) -> tuple[list[Call], Command]:
         """Return the calls for the next request, and its command. Consecutive moves share one."""
         with self._calls_lock:
-            calls = list(itertools.islice(self._calls, BATCH_MAX if can_batch else 1))
+            calls = list(itertools.islice(self._calls, BATCH_MAX))
         moves: list[Move] = []
         size = 0
         for call in calls:
@@ -171,13 +167,13 @@ class Outbox:
     def _is_outdated(self, call: Call) -> bool:
         return 0 < call.run <= self._discarded_run
 
-    def _complete(self, call: Call, outcome: Outcome, room: RoomState) -> None:
+    def _complete(self, call: Call, outcome: Outcome) -> None:
         if outcome.error is not None:
             self._notifier.reject(call.name, call.reply, InvalidMove(outcome.error))
             return
         match call.command:
-            case Start() | Ready(is_ready=True):
-                self._asked_match = _match_asked_for(outcome, room)
+            case Start() | Ready(is_ready=True) if isinstance(outcome.value, int):
+                self._asked_match = outcome.value
             case Ready(is_ready=False) | Watch(is_watching=True):
                 self._asked_match = 0
         try:
@@ -195,28 +191,15 @@ class Outbox:
 async def _outcomes_of(member: Member[RoomView], request: KeyedRequest, *, is_outdated: bool) -> list[Outcome]:
     """Send a request, and return an outcome for each of its calls that the host has decided."""
     command = request.command
-    if isinstance(command, Watch) and not member.state.is_current:
-        return [Outcome(error=MUST_UPDATE)]
     if is_outdated:
         outcome = await request.withdraw(member) or Outcome(error=OUTDATED)
     else:
         outcome = await request.send(member)
-    if isinstance(command, AnswerClaim) and outcome.error == MALFORMED:
-        return [Outcome(error=CANNOT_APPROVE)]
     if not isinstance(command, Batch):
         return [outcome]
     if outcome.error is not None:
         return [outcome] * len(command.moves)
     return batch_outcomes(outcome)
-
-
-def _match_asked_for(outcome: Outcome, room: RoomState) -> int:
-    if isinstance(outcome.value, int):
-        return outcome.value
-    # Under protocol 1, the answer has no value.
-    if room.phase == "playing":
-        return room.match
-    return room.match + 1
 
 
 def _fail_unsent(call: Call) -> None:

@@ -84,9 +84,6 @@ class Publisher:
         room = committed if streamed is None else streamed.over(committed)
         self._fit.check(room)
         previous = self.latest
-        had_events = previous is not None and previous.room.event_count > 0
-        if room.is_legacy and room.event_count and not had_events:
-            log.warning("ctx.emit has no effect until every player has opened this room with the newer library")
         is_commit = previous is None or previous.room.revision != room.revision or previous.run != run
         now = self._clock()
         if previous is None:

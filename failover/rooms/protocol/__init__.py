@@ -9,7 +9,7 @@ Released libraries and saved rooms depend on these bytes. Nothing here calls the
     state.py       the replicated state of a room, and who may sit where
     delta.py       the difference between two encoded states
     changes.py     the log entries, which carry those differences
-    released.py    how a room is encoded for the members with failover 0.3.0 and 0.4.0
+    released.py    reads a room of protocol 3
     streamed.py    the states that run ahead of the log, and when they may be shown or adopted
     play.py        decides which entries a player must agree to give up
     event_log.py   carries the events of `ctx.emit` to each player

@@ -8,7 +8,6 @@ from failover.worlds.annotated.conversion import decode_untrusted, encode
 WRONG_CODE = "This code is not valid. Scan the QR code again."
 OUTDATED = "That was chosen in another copy of the game, so it had no effect."
 NAME_TAKEN = "Another player has that name."
-CANNOT_APPROVE = "The host has an older failover library, which cannot answer requests for seats."
 _BUG_MARKER = "Bug in "
 """Part of the protocol: gateways of every release recognize an unexpected exception by this start of a reason."""
 
@@ -19,7 +18,7 @@ class Outcome(NamedTuple):
     error: str | None = None
     """The reason for the player if the command was rejected, in which case it changed nothing.
 
-    The exception is a `GuestJoin` that has left a claim. To a gateway of 0.3.0, no error means a seat.
+    The exception is a `GuestJoin` that has left a claim.
     """
     value: object = None
     """Plain data, whose meaning depends on the command."""

@@ -16,13 +16,7 @@ from failover import MalformedBytes
 from failover.rooms.protocol import released
 from failover.rooms.protocol.delta import diff
 from failover.rooms.protocol.state import DEFAULTS, ROOM, WORLD_FIELDS, RoomState
-from failover.rooms.protocol.versions import (
-    ENDED_VERSION,
-    EXTENDED_VERSION,
-    FIELDS_VERSION,
-    NEWEST_VERSION,
-    PROTOCOL_VERSION,
-)
+from failover.rooms.protocol.versions import ENDED_VERSION, EXTENDED_VERSION, PROTOCOL_VERSION
 from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
 
 NOT_APPLIED = b"\x00"
@@ -78,33 +72,17 @@ class RoomConverter:
         return self._loaded[1].with_fields(**world)
 
 
-def encode_room(
-    room: RoomState,
-    agreed: int = PROTOCOL_VERSION,
-    needed: int = PROTOCOL_VERSION,
-    converter: RoomConverter | Converter = ROOM,
-) -> bytes:
+def encode_room(room: RoomState, converter: RoomConverter | Converter = ROOM) -> bytes:
     """Encode everything about a room except its time, which every log entry carries anyway.
 
-    Under protocol 4, a room is the array `[4, fields]`, whose map holds the fields that differ from their
-    defaults. For earlier protocols, see `released`.
-
-    Args:
-        agreed: The cluster's version, which every member can decode.
-        needed: The `Schema.protocol_version` of the rules that have written the room.
+    A room is the array `[4, fields]`, whose map holds the fields that differ from their defaults.
     """
     dumped: Any = converter.dump(room)
     fields = dumped | {"time": 0.0}
-    if needed > max(agreed, PROTOCOL_VERSION):
-        # Some member has an older library, and may never return, so play cannot wait for it. It can replicate this
-        # room, but must not show or host it. Every release refuses both for a newer version of the game.
-        fields |= {"version": needed, "game_version": room.version}
     if room.is_extended:
         fields |= {"version": EXTENDED_VERSION, "game_version": room.version}
     if room.ending:
         fields |= {"version": ENDED_VERSION, "game_version": room.version}
-    if agreed < FIELDS_VERSION:
-        return encode(released.pack(fields))
     return encode([4, {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}])
 
 
@@ -117,7 +95,8 @@ def decode_room_untrusted(encoded: bytes, converter: RoomConverter | Converter =
             fields = DEFAULTS | stored
         case _:
             raise MalformedBytes("a room is malformed")
-    if fields.get("version") in (*range(FIELDS_VERSION, NEWEST_VERSION + 1), EXTENDED_VERSION, ENDED_VERSION):
+    # Each of these locks out an older library, which takes it for a newer version of the game.
+    if fields.get("version") in (PROTOCOL_VERSION, EXTENDED_VERSION, ENDED_VERSION):
         fields["version"] = fields.get("game_version")
     room: RoomState = converter.load({name: value for name, value in fields.items() if name in DEFAULTS})
     return room

@@ -17,7 +17,7 @@ from failover.worlds.annotated.conversion import Converter, Plain, encode
 
 SCREENS_MAX = 8
 FAILURE = (b"failure",)
-"""The recipients of an event whose value names a method that has failed. Older libraries deliver it to no one."""
+"""The recipients of an event whose value names a method that has failed."""
 SEAT_MOVED = (b"seat moved",)
 """Likewise for an event whose value is the name of a guest who now plays on another phone."""
 
@@ -93,8 +93,8 @@ class FormerPhone:
 class RoomState:
     """An immutable value that holds everything about a room, so any thread can read it.
 
-    Saved rooms store this class, and the classes in its fields, by field name. A new field here needs a row in
-    `released.FIELDS`. Any other change, even of a default, needs a new protocol.
+    Saved rooms store this class, and the classes in its fields, by field name. Add a new field at the end, with
+    a default. An older host drops it. Any other change, even of a default, needs a new protocol.
     """
 
     phase: Literal["lobby", "playing", "over"] = "lobby"
@@ -147,9 +147,9 @@ class RoomState:
     inputs: tuple[int, ...] = ()
     """For each seat, a checksum of the last live value with which the rules changed the room, or 0."""
     away: tuple[bytes, ...] = ()
-    """The ids of the guests whose `Game.guest_away_s` is running. An older host leaves stale ids here."""
+    """The ids of the guests whose `Game.guest_away_s` is running."""
     expired: tuple[bytes, ...] = ()
-    """Those whose period is over. A disconnected guest in neither list went dark under an older host."""
+    """Those whose period is over. A room that 0.3.0 saved lists its disconnected guests in neither."""
     claims: tuple[Claim, ...] = ()
     former_phones: tuple[FormerPhone, ...] = ()
     """In the order in which they first had their seats."""

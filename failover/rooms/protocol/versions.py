@@ -1,25 +1,20 @@
 """How the members of a room agree on a protocol.
 
-They use the cluster's version, which the library raises only when every member supports the new one.
+They use the cluster's version. A host writes only protocol 4, to which it first upgrades an older room.
 
     Protocol 1  The log holds commands; see `rooms.legacy`. The cluster's version is `Game.version`.
     Protocol 2  The log holds changes. From here on, the cluster's version is `GAME_VERSION_MAX` plus the protocol,
                 and `Game.version` is part of the room's state instead.
-    Protocol 3  Adds `Absent`, `Batch`, `Enter`, `Watch`, the gateways' commands, and the room's optional fields.
-    Protocol 4  Every field of the room has its own key. Failover 0.3.0 and 0.4.0 lack this protocol, so a room
-                uses it only if its game needs it; see `Schema.protocol_version`.
+    Protocol 3  Later fields travel as banned names; see `released`. A host with failover 0.7.0 still writes this.
+    Protocol 4  Every field of the room has its own key.
 """
 
 GAME_VERSION_MAX = 65_000
 """The cluster versions above this number identify room protocols."""
 CHANGES_VERSION = GAME_VERSION_MAX + 2
 """The first cluster version whose log holds changes."""
-PROTOCOL_VERSION = GAME_VERSION_MAX + 3
-"""The cluster version that every room reaches once its members support it."""
-FIELDS_VERSION = GAME_VERSION_MAX + 4
-"""The first cluster version in which no field travels as a banned name."""
-NEWEST_VERSION = FIELDS_VERSION
-"""Every member announces this, whatever its game needs, so a game that stops needing it can open its rooms."""
+PROTOCOL_VERSION = GAME_VERSION_MAX + 4
+"""The cluster version of every room that this library hosts."""
 ENDED_VERSION = 65_535
 """Replaces `Game.version` in the encoding of an ended game, which failover 0.6.0 would otherwise keep serving."""
 EXTENDED_VERSION = 65_534

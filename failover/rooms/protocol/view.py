@@ -37,8 +37,6 @@ class RoomView:
     rescheduled: Signal
     """Notified only when a match or the game starts or ends, so that other moves wake no task."""
     events: EventLog
-    is_current: bool
-    """Whether the members have agreed on protocol 3 or later, so that all commands can be used."""
     generation: bytes
     """The generation of the last command."""
     last_revisions: Mapping[bytes, int]

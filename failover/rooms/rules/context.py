@@ -93,10 +93,8 @@ class CallContext:
     def stop_clock(self) -> None:
         """See `GameContext.stop_clock`."""
         self._require_match("stop_clock")
-        if self._room.is_legacy:
-            raise UsageError(
-                "ctx.stop_clock works only once every player has opened this room with the newer library"
-            )
+        if self._room.is_legacy:  # the move was rejected when it was made
+            raise UsageError("ctx.stop_clock had no effect in a room that failover 0.2.0 created")
         if self._room.phase == "playing":
             self._room = replace(self._room, clock=self._room.clock.stopped(self.time))
 

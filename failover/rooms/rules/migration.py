@@ -318,7 +318,7 @@ def _misfit(schema: Schema, room: RoomState, part: _Part, problem: object) -> Wr
     if _needs_migrate(schema, room, part):
         remedy = f"Correct {method}."
     elif room.is_legacy:
-        remedy = "Open it once with the rules that it was played with."
+        remedy = "Open it once with the rules that it was played with, and with annotations that fit its values."
     elif room.version < version:
         remedy = f"Define {method} to convert it."
     else:

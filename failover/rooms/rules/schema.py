@@ -13,7 +13,7 @@ from failover import MalformedBytes, UsageError, WrongVersion
 from failover.node.recovery.pauses.outage_watch import check_delay
 from failover.rooms.game import DURING_MATCH, IS_STREAMED, ROLE, TICK_RATE, Game, Player, has_actions
 from failover.rooms.protocol.state import RoomState, Timer
-from failover.rooms.protocol.versions import FIELDS_VERSION, GAME_VERSION_MAX, PROTOCOL_VERSION
+from failover.rooms.protocol.versions import GAME_VERSION_MAX
 from failover.rooms.rules.model import model_of, saved_world
 from failover.rooms.rules.saved_types import saved_lobby_layout
 from failover.util.signatures import signature_of
@@ -181,16 +181,6 @@ class Schema:
         self.is_streamed = bool(self.streamed_ticks)
         if self.lobby is not None:
             self.store_lobby(RoomState(), _new_lobby(kind))
-
-    @property
-    def protocol_version(self) -> int:
-        """The cluster version that this game needs. Libraries that lack it are locked out of the game's rooms.
-
-        Add a condition here for each new API that changes the stored or sent bytes.
-        """
-        if self.is_streamed or self.codec.needs_new_format:
-            return FIELDS_VERSION
-        return PROTOCOL_VERSION
 
     def overrides(self, name: str) -> bool:
         """Return whether the game defines one of `Game`'s optional methods. A move of that name does not count."""

@@ -20,12 +20,10 @@ from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, progress_mark, salvage, saved
 from failover.rooms.events import MoveRejected
-from failover.rooms.legacy.joining import refused_game_version
 from failover.rooms.player.link import Link
-from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX, version_refusal
+from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.saved import SavedRoom, Summary
-from failover.rooms.session.departure import leave
 from failover.rooms.session.edits import Resumption, types_digest
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
@@ -87,9 +85,6 @@ class Arrival:
             return await self._join_with_ticket(code, own_rooms)
         for path, summary in own_rooms.items():  # a paused room does not answer to its code, so check these first
             if codes.key_of(code) in summary.keys:
-                if summary.was_refused:  # joining that game takes a new key, which only `open_session` can arrange
-                    with suppress(failover.Unreachable):
-                        return await self._join_with_ticket(await self._look_up(code, {}), own_rooms)
                 return await self._open_or_replace(path, summary, code)
         ticket = await self._look_up(code, own_rooms)
         return await self._join_with_ticket(ticket, own_rooms)
@@ -216,20 +211,11 @@ class Arrival:
         path = saved.new_path(self._game, self._options.runtime.rooms_folder)
         version = self._game.version
         try:
-            async with AsyncExitStack() as attempt:
-                member = await open_room_member(
-                    attempt, self._options, self._link, path, ticket, create=ticket is None
-                )
-                # A host with failover 0.2.0 admits older games too; see `legacy.joining`.
-                room_version = member.status().version
-                if 0 < room_version < CHANGES_VERSION and room_version != version:
-                    await leave(member)
-                    raise NotAdmitted(version_refusal(room_version, version))
-                self._stack.push_async_exit(attempt.pop_all())
+            member = await open_room_member(
+                self._stack, self._options, self._link, path, ticket, create=ticket is None
+            )
         except BaseException as error:
             saved.delete(path)
-            if refused_by := refused_game_version(error):
-                raise NotAdmitted(version_refusal(refused_by, version)) from error
             if isinstance(error, NotAdmitted):  # the refusal may name the other game's id
                 error.args = (str(error).replace(f"{OWN_SERVER_SUFFIX})", ")"),)
             raise

@@ -9,10 +9,9 @@ from pathlib import Path
 from failover import Host, Member
 from failover.rooms import saved
 from failover.rooms.host.loop_log import LoopLog
-from failover.rooms.host.proposer import CommandRunner, Proposer
+from failover.rooms.host.proposer import Proposer
 from failover.rooms.host.server import serve
 from failover.rooms.host.timekeeper import keep_time
-from failover.rooms.legacy.proposer import LegacyProposer, needs_legacy_proposer
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.streamed import StreamedState
 from failover.rooms.protocol.view import RoomView
@@ -52,7 +51,7 @@ async def open_room_member(
 
 
 async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[RoomView]) -> None:
-    """Host a room under the protocol that its members have agreed on."""
+    """Host a room."""
     runtime = options.runtime
     warn = partial(runtime.log_problem, logging.WARNING)
     log = LoopLog(options.schema, runtime.on_bug, warn, link.call_counts)
@@ -90,15 +89,10 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         stream=stream,
         on_command=runtime.on_command,
     )
-    runner: CommandRunner = proposer
     tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
     if options.schema.is_streamed:
         tasks.append(sender.run)
-    if needs_legacy_proposer(host):
-        legacy = LegacyProposer(host, proposer)
-        runner = legacy
-        tasks.append(legacy.keep_time)
     tasks.append(partial(options.extension.serve, link, host, proposer))
     await serve(
-        options.schema, host, runner, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread, link.streamed
+        options.schema, host, proposer, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread, link.streamed
     )

@@ -75,12 +75,6 @@ class SaveSlot:
                 self.update()
             await link.notifier.changed.wait()
 
-    def record_refusal(self) -> None:
-        """Set `Summary.was_refused`."""
-        if not self.summary.was_refused:
-            self.summary = replace(self.summary, was_refused=True)
-            self._is_written = saved.write_summary(self.path, self.summary)
-
     def forget_former_key(self) -> None:
         """Clear `Summary.former_key`."""
         self.summary = replace(self.summary, former_key="")

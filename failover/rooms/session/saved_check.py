@@ -65,7 +65,7 @@ def check_saved(
 def _unplayable(problem: str) -> WrongVersion:
     return WrongVersion(
         f"The saved room holds moves instead of their results, because failover 0.2.0 created it, and {problem}. "
-        "Open it once with the rules that it was played with, together with all of its players. It is unchanged."
+        "Open it once with the rules that it was played with. It is unchanged."
     )
 
 

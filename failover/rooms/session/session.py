@@ -246,10 +246,9 @@ class Session:
         for slot in self._seatless:
             if not slot.path.exists():
                 self.slot.update(slot.summary.keys)  # these codes would otherwise lead to a dead end
-        cause = "You were removed from this room"
-        if self._seatless[-1].summary.was_refused:
-            cause = "This game had no seat for you"
-        reason = f"{cause}, so you have joined as a new player. Your old game is still saved."
+        reason = (
+            "You were removed from this room, so you have joined as a new player. Your old game is still saved."
+        )
         self.link.notifier.announce(MoveRejected("rejoin", reason))
 
     def _on_event(self, event: failover.Event) -> None:
@@ -333,7 +332,6 @@ class Session:
             case SessionState.JOINED:
                 if self._wants_to_leave:  # without a confirmation, the others may still need this copy
                     self.slot.hide()
-                self._way_back.record_outcome()
                 self.slot.update()
                 if self.link.intact_index is not None:
                     self.slot.keep_earlier(self._options, self.link.intact_index)

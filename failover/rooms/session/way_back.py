@@ -26,8 +26,7 @@ class WayBack:
         self._code = (options.code or "") if opened.was_saved else ""
         if self._ticket is not None and codes.is_ticket(self._code):
             self._code = code_of(self._ticket)
-        was_refused = opened.slot.summary.was_refused
-        self._awaits_answer = self._ticket is not None and (was_refused or self._search.is_new(self._ticket))
+        self._awaits_answer = self._ticket is not None and self._search.is_new(self._ticket)
         if self._code:
             is_new_code = self._ticket is not None and not codes.is_ticket(options.code or "")
             self._search.typed_game.begin(is_new=self._awaits_answer or is_new_code)
@@ -41,11 +40,6 @@ class WayBack:
     def is_turned_away(self) -> bool:
         """Whether the game that the player has asked for has no seat for this saved room's key."""
         return self._search.answers.is_turned_away
-
-    def record_outcome(self) -> None:
-        """Save what the next opening needs to know."""
-        if self._search.answers.is_refused_by_older:
-            self._slot.record_refusal()
 
     async def run(self, member: Member[RoomView]) -> None:
         """Search until canceled."""

@@ -190,7 +190,7 @@ def codec_for(cls: type, codecs: dict[type, TypeCodec]) -> TypeCodec | None:
 def _forget_killed_sprites(group: dict[str, Any]) -> None:
     """Empty a pygame group's list of the areas to erase. Only drawing does that, and the host never draws.
 
-    The list stays in the state, because a member with failover 0.4.0 needs it to draw and to host.
+    The list stays in the state, because each player needs it to draw.
     """
     if type(areas := group.get("lostsprites")) is list:
         areas.clear()

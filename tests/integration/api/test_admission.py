@@ -1,14 +1,12 @@
 """Tests `application_id`, `max_members`, `refuse_join` and the comparison of initial states."""
 
 import random
-from dataclasses import replace
 
 import pytest
 import trio
 
 import failover
-from failover.net.tickets import Ticket
-from failover.node.membership import admission, changes
+from failover.node.membership import admission
 from failover.state.application import Application
 from failover.testing import Checked, Violation
 from tests.support.waiting import until
@@ -63,15 +61,6 @@ async def test_another_application_is_refused_before_it_uses_the_invite(world, o
     assert await refusal(world, ticket=ticket, machine=stranger, storage=storage) == message
     assert (founder.member.status().last_log_index, stranger.commands) == (index, [])
     await world.open(ticket=ticket, machine=game(ours), storage=storage)
-
-
-async def test_a_member_refuses_another_application_under_a_host_with_an_older_library(world, monkeypatch):
-    founder = await world.open(create=True, machine=game())
-    contact = await world.open(ticket=await founder.member.invite(), machine=game())
-    ticket = Ticket.parse(await contact.member.invite())
-    monkeypatch.setattr(changes.MembershipChanges, "_unsuitability", lambda *_: None)
-    through_contact = replace(ticket, contacts=ticket.contacts[:1]).text()
-    assert "different game" in await refusal(world, ticket=through_contact, machine=game(CHESS))
 
 
 async def test_a_joiner_with_an_older_library_is_subject_to_the_limit_but_not_to_the_id(world, monkeypatch):

@@ -7,7 +7,7 @@ import trio
 
 import failover
 from failover import GenerationMet, QuorumLost, Rejoined, Stopped
-from failover.messages import JOINER_KINDS, Lineage, LineageWithLogEnds
+from failover.messages import Lineage
 from failover.node.bootstrap import archives
 from failover.node.runtime.disk_writer import InlineWriter
 from failover.raft.messages import AppendEntries
@@ -124,10 +124,7 @@ async def test_an_entry_is_kept_if_another_quorum_may_have_confirmed_it(game):
     assert not ada.events(Rejoined)[0].had_play
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-async def test_one_of_two_returns_unasked_with_a_command_in_flight(game, monkeypatch, is_older):
-    if is_older:
-        monkeypatch.setattr("failover.node.bootstrap.startup.JOINER_KINDS", JOINER_KINDS - {LineageWithLogEnds})
+async def test_one_of_two_returns_unasked_with_a_command_in_flight(game):
     ada, ben = await game.start(2)
     game.cut.add(ben.address)
     await game.leave_in_flight(ada, b"in flight")
@@ -247,6 +244,7 @@ async def test_an_idle_copy_returns_unasked_after_both_logs_were_compacted(game,
         await game.go_alone(player)
         for _ in range(30):
             await player.member.request(command)
+    await trio.sleep(1)  # after a crash in the middle of a snapshot, all of the previous one counts as play
     ben = await game.restart(ben)
     game.cut.clear()
     assert (await game.rejoined(ben)).member.state == ada.member.state
@@ -315,14 +313,18 @@ async def test_a_game_that_cannot_be_archived_is_not_given_up(game, monkeypatch)
     assert ben.member.state[-1] == b"played"
 
 
+def hosted(line):
+    return Lineage(line, has_host=True, has_played=None, matched=0, committed=0, departures=(), given_up=None)
+
+
 async def test_a_command_that_arrives_during_the_decision_to_leave_cancels_it(game, monkeypatch):
     ada, ben = await game.start(2)
     for each in (ada, ben):
         await game.go_alone(each)
     await ada.member.request(b"played")
     histories = ben.member._parts.meetings._histories
-    theirs = Lineage(ada.member._parts.generations.lineage(), has_host=True)
-    outdated = histories.compare(theirs, 0, ())
+    theirs = hosted(ada.member._parts.generations.lineage())
+    outdated = histories.compare(theirs, ())
     assert not outdated.needs_consent
 
     await ben.member.request(b"just in time")
@@ -337,17 +339,17 @@ async def test_a_snapshot_that_is_being_installed_counts_as_play(game, monkeypat
     for each in (ada, ben):
         await game.go_alone(each)
     parts = ben.member._parts
-    theirs = Lineage(ada.member._parts.generations.lineage(), has_host=True)
-    assert not parts.meetings._histories.compare(theirs, 0, ()).needs_consent
+    theirs = hosted(ada.member._parts.generations.lineage())
+    assert not parts.meetings._histories.compare(theirs, ()).needs_consent
     with monkeypatch.context() as patch:
         patch.setattr(parts.replica, "applied_index", 1000)  # the state is restored before the log is replaced
-        assert parts.meetings._histories.compare(theirs, 0, ()).needs_consent
+        assert parts.meetings._histories.compare(theirs, ()).needs_consent
 
 
 async def test_a_report_of_no_generation_or_of_the_current_one_is_ignored(game):
     ada, ben = await game.start(2)
     for line in ((), ben.member._parts.generations.lineage()):
-        ada.member._parts.meetings.on_lineage(ben.member.id, Lineage(line, has_host=True))
+        ada.member._parts.meetings.on_lineage(ben.member.id, hosted(line))
     with pytest.raises(failover.UsageError, match="not met any of its members"):
         ada.member.rejoin(ben.member.status().generation)
 

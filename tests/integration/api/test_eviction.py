@@ -217,22 +217,6 @@ async def test_an_evicted_member_does_not_block_a_version_upgrade(world, four_pl
     assert [left.member for left in host.events(failover.MemberLeft)] == [first]
 
 
-async def test_an_evicted_member_is_kept_if_the_host_wants_no_upgrade(world, four_places):
-    class Limited(Ledger):
-        version = 2
-        oldest_version = 1
-        cluster_version_limit = 1
-
-    own = MemoryStorage()
-    host, first, _ = await one_made_room(world, 0, storage=own)
-    await host.close()
-    host = await world.open(storage=own, machine=Limited())
-    await trio.sleep(EVICT_AFTER_S + 1)
-    for _ in range(3):
-        await visit(world, host, 1, machine=Limited())
-    assert first in host.member.status().inactive
-
-
 async def test_the_list_of_evicted_members_is_bounded_and_fits_in_a_snapshot(world):
     own = MemoryStorage()
     host, first, storage = await one_made_room(world, MEMBERS_MAX + INACTIVE_MAX + 10, settings=SOON, storage=own)

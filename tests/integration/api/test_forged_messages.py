@@ -143,7 +143,9 @@ async def test_a_ticket_holder_cannot_supersede_a_generation(world):
         ours = second.member.status().generation
         long = Ancestor(ours, LogIndex(2**62), (TermEnd(Term(2**62), LogIndex(2**62)),))
         later = Ancestor(failover.Generation(b"F" * 16), LogIndex(9), ())
-        stranger.send_as_joiner(contact.member, Lineage((later, long), True), trio.current_time())
+        stranger.send_as_joiner(
+            contact.member, Lineage((later, long), True, True, 0, 0, (), None), trio.current_time()
+        )
         await trio.sleep(5.0)
         nursery.cancel_scope.cancel()
     assert second.events(failover.GenerationMet, failover.Stopped) == []

@@ -12,7 +12,6 @@ import trio
 
 import failover
 from failover.events import GenerationBegan, GenerationMet, MemberJoined, QuorumLost, Rejoined, Stopped
-from failover.messages import JOINER_KINDS, LineageWithLogEnds, LineageWithMoves
 from failover.node.bootstrap.rejoin import NOTE_VOTES_FROM
 from failover.node.membership.changes import MembershipChanges
 from failover.state.log_records import TERMS_MAX, Readmit
@@ -310,12 +309,7 @@ async def test_a_member_that_did_nothing_alone_returns_to_the_majority(commands:
         nursery.cancel_scope.cancel()
 
 
-@pytest.mark.parametrize("is_older", [False, True])
-async def test_a_member_that_joined_only_seconds_ago_rejoins_promptly(is_older: bool, monkeypatch) -> None:
-    if is_older:
-        monkeypatch.setattr(
-            "failover.node.bootstrap.startup.JOINER_KINDS", JOINER_KINDS - {LineageWithMoves, LineageWithLogEnds}
-        )
+async def test_a_member_that_joined_only_seconds_ago_rejoins_promptly() -> None:
     async with trio.open_nursery() as nursery:
         world, storage = World(nursery, Air()), MemoryStorage()
         host, other = await pair(world, MemoryStorage(), storage)
@@ -529,22 +523,6 @@ async def test_with_rejoins_disabled_a_member_waits_for_an_explicit_rejoin() -> 
         await until(lambda: back.events(Stopped))
         for player in (back, other):
             await player.close()
-
-
-async def test_a_member_cannot_return_to_a_generation_whose_members_have_an_older_library(monkeypatch) -> None:
-    """They would not remove it first, so its empty log could help elect a leader that lacks committed entries."""
-    older = JOINER_KINDS - {LineageWithMoves, LineageWithLogEnds}
-    monkeypatch.setattr("failover.node.bootstrap.startup.JOINER_KINDS", older)
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        (*majority, alone), _ = await trio_with_one_alone(world)
-        await majority[0].member.request(b"by the majority")
-        world.air.cut.clear()
-        await until(lambda: any(event.is_split for event in alone.events(GenerationMet)), 60)
-        with pytest.raises(failover.Refused, match="already belonged to that generation"):
-            alone.member.rejoin(majority[0].member.status().generation)
-        await alone.member.request(b"goes on")
-        nursery.cancel_scope.cancel()
 
 
 async def test_a_rejoin_is_attempted_once_and_never_discards_later_progress() -> None:

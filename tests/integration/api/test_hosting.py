@@ -285,3 +285,17 @@ async def test_a_host_with_a_full_backlog_is_overloaded_and_stays_the_host(world
         await host.commit(b"too much")
     await trio.sleep(0.5)
     assert await host.commit(b"later") == b"1"
+
+
+async def test_a_host_can_hold_the_clusters_time(world):
+    tenures = Tenures()
+    await world.open(create=True, serve=tenures.serve)
+    await until(lambda: tenures.hosts)
+    [host] = tenures.hosts
+    held_at = host.time
+    host.hold_time(True)
+    await trio.sleep(5)
+    assert host.time == pytest.approx(held_at, abs=0.001)
+    host.hold_time(False)
+    await trio.sleep(2)
+    assert host.time == pytest.approx(held_at + 2, abs=0.001)

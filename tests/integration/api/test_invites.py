@@ -89,17 +89,6 @@ async def test_invite_expiry_is_unaffected_by_the_inviters_clock_skew(world, wro
     assert not host.events(failover.StopHost)
 
 
-async def test_a_host_at_feature_level_zero_uses_the_inviters_clock_for_expiry(world):
-    calendar = Calendar()
-    host = await world.open(create=True, level=0, unix_time=calendar.clock())
-    await until(lambda: host.member.is_host)
-    newer = await world.open(ticket=await host.member.invite(), unix_time=calendar.clock(60.0))
-    ticket = await newer.member.invite(expires_s=HOUR_S)
-    assert Ticket.parse(ticket).expires_at == calendar.now + 60 + HOUR_S
-    await world.open(ticket=ticket)
-    assert len(host.member.status().members) == 3
-
-
 @pytest.mark.parametrize(
     ("call", "message"),
     [

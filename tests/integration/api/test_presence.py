@@ -8,11 +8,11 @@ import trio
 import failover
 from failover import MemberConnected, MemberDisconnected, MemberJoined, MemberLeft
 from failover.node.membership import absent_members, changes
-from failover.node.membership.presence import KEEPALIVE_GAP_S, Presence
+from failover.node.membership.presence import Presence
 from failover.node.runtime.event_queue import EVENTS_MAX, EventQueue
 from tests.support.tiers import long
 from tests.support.waiting import until
-from tests.support.world import Player, host_of, settled
+from tests.support.world import Player, host_of
 
 
 class Hosts:
@@ -219,21 +219,6 @@ async def test_an_idle_cluster_sends_no_presence_messages(world, monkeypatch):
     monkeypatch.setattr(Presence, "on_message", lambda _, sender, message: received.append(message))
     await trio.sleep(20)
     assert received == []
-
-
-async def test_followers_of_a_host_with_an_older_library_rely_on_keepalives(world, monkeypatch):
-    subscriptions = []
-    monkeypatch.setattr(Presence, "on_message", lambda _, sender, ack: subscriptions.append(sender))
-    players = await world.cluster(3)
-    await trio.sleep(60)
-    assert histories(players, players) == {"+"}
-    assert subscriptions.count(players[1].member.id) <= 10
-    world.air.cut.add(players[2].address)
-    await trio.sleep(KEEPALIVE_GAP_S + 4)
-    assert history(players[1], players[2]) == "+-"
-    world.air.cut.clear()
-    await settled(players)
-    await until(lambda: history(players[1], players[2]) == "+-+", 40)
 
 
 def test_an_overflowing_queue_keeps_presence_events_alternating_and_other_events_intact():

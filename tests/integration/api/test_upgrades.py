@@ -18,7 +18,16 @@ from failover.events import MemberJoined, Stopped, VersionRaised
 from failover.ids import MemberId
 from failover.net.addresses import Address
 from failover.state.cluster_info import ClusterInfo
-from failover.state.log_records import ACTIONS, RECORDS, Admit, Caller, CloseInvite, MemberInfo, SystemCommand
+from failover.state.log_records import (
+    ACTIONS,
+    FEATURE_LEVEL,
+    RECORDS,
+    Admit,
+    Caller,
+    CloseInvite,
+    MemberInfo,
+    SystemCommand,
+)
 from failover.state.state_machine import WitnessMachine
 from failover.storage.memory import MemoryStorage
 from tests.support.tiers import long_after
@@ -432,147 +441,98 @@ async def test_an_invalid_state_machine_version_creates_no_cluster() -> None:
 # --- library feature levels ---
 
 
-async def one_behind(world: World) -> tuple[list[Player], MemoryStorage]:
-    """Open three members. The first has feature level 0, and the others have the current level."""
-    storage = MemoryStorage()
-    players = [await world.open(create=True, name="Ada", level=0, storage=storage)]
+async def cluster_of(world: World, *levels: int, **options: Any) -> tuple[list[Player], list[MemoryStorage]]:
+    """Open a member for each feature level. The first is the host."""
+    storages = [MemoryStorage() for _ in levels]
+    players = [await world.open(create=True, level=levels[0], storage=storages[0], **options)]
     await until(lambda: players[0].member.is_host)
     ticket = await players[0].member.invite(uses=3)
-    players += [await world.open(ticket=ticket, name=name) for name in ("Ben", "Cyd")]
-    await until(lambda: voters(players[0]) == 3)
+    for level, storage in zip(levels[1:], storages[1:], strict=True):
+        players.append(await world.open(ticket=ticket, level=level, storage=storage, **options))
+    await until(lambda: voters(players[0]) == len(levels))
     await settled(players)
-    return players, storage
+    return players, storages
 
 
-async def refused(player: Player, invite: bytes) -> str:
-    with pytest.raises(failover.Refused) as said:
-        await player.member.close_invite(invite)
-    return str(said.value)
+async def test_a_cluster_of_current_members_admits_the_previous_release_but_no_older_one(world) -> None:
+    players, _ = await cluster_of(world, *[FEATURE_LEVEL] * 3)
+    await hosts(players, players[1])
+    await trio.sleep(10)
+    status = players[1].member.status()
+    assert {each.versions.level for each in status.members} == {FEATURE_LEVEL}
+    assert status.level == FEATURE_LEVEL - 1
+    ticket = await players[1].member.invite(uses=2)
+    with pytest.raises(failover.NotAdmitted, match=f"this program has level {FEATURE_LEVEL - 2}; update the game"):
+        await world.open(ticket=ticket, level=FEATURE_LEVEL - 2)
+    previous = await world.open(ticket=ticket, level=FEATURE_LEVEL - 1)
+    assert await previous.member.request(b"move") == b"0"
 
 
-async def test_a_cluster_with_an_older_library_works_but_refuses_newer_features() -> None:
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, _ = await one_behind(world)
-        [invite] = players[1].member.invites()
-        assert "does not support this action" in await refused(players[1], invite.id), (
-            "an older host must also refuse the action"
-        )
-        await hosts(players, players[1])
-        last = players[1].member.status().last_log_index
-        reason = await refused(players[2], invite.id)
-        assert reason == (
-            "this needs library feature level 1, but the cluster is at level 0; these members must update "
-            "first: Ada"
-        )
-        with pytest.raises(failover.Refused, match="needs library feature level 1"):
-            await players[2].member.request(b"buy", key=b"order 7")
-        assert players[1].member.status().last_log_index == last, "nothing was appended"
-        for player in players:
-            await player.member.request(b"play on")
-        await settled(players)
-        assert {len(player.machine.commands) for player in players} == {3}
-        assert {player.member.status().level for player in players} == {0}
-        for player in players:
-            await player.close()
+@pytest.mark.parametrize("has_snapshot", [False, True])
+async def test_the_next_release_refuses_an_unsupported_member_that_was_absent(world, has_snapshot) -> None:
+    players, storages = await cluster_of(
+        world, FEATURE_LEVEL, FEATURE_LEVEL + 1, FEATURE_LEVEL - 1, settings=SHORT_LOG
+    )
+    await players[2].member.request(b"before")
+    await players.pop().close()
+    await hosts(players, players[1])
+    for _ in range(60 if has_snapshot else 1):
+        await players[0].member.request(b"after")
+    with pytest.raises(failover.NotAdmitted, match="update the game"):
+        await world.open(ticket=await players[1].member.invite(), level=FEATURE_LEVEL - 1)
+
+    old = await world.open(storage=storages[2], level=FEATURE_LEVEL - 1)
+    await until(lambda: old.events(Stopped))
+    assert "update the game" in str(old.events(Stopped)[0].error)
+    assert b"after" not in old.machine.commands
+    await old.close()
+    players.append(await world.open(storage=storages[2]))
+    await settled(players)
+    assert players[2].machine.commands == players[0].machine.commands
 
 
-async def test_newer_features_become_available_once_the_older_library_is_updated() -> None:
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, storage = await one_behind(world)
-        await hosts(players, players[1])
-        await players[0].close()
-        players[0] = await world.open(storage=storage, name="Ada")
-        await until(lambda: {player.member.status().level for player in players} == {1})
-        [invite] = players[1].member.invites()
-        await players[0].member.close_invite(invite.id)
-        await players[0].member.request(b"buy", key=b"order 7")
-        await settled(players)
-        assert players[2].member.invites() == ()
-        for player in players:
-            await player.close()
+async def test_the_next_release_stops_an_unsupported_member_that_is_running(world) -> None:
+    players, _ = await cluster_of(world, FEATURE_LEVEL, FEATURE_LEVEL + 1, FEATURE_LEVEL - 1)
+    await players[0].member.hand_over(players[1].member.id)
+    await until(lambda: players[2].events(Stopped))
+    assert isinstance(players[2].events(Stopped)[0].error, failover.WrongVersion)
+    assert await players[0].member.request(b"move") == b"0"
 
 
-async def test_newer_features_become_available_once_the_older_library_is_removed() -> None:
-    """The removal also triggers a secret rotation, which itself needs the newer feature level."""
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, _ = await one_behind(world)
-        await hosts(players, players[1])
-        old = players.pop(0)
-        await players[0].member.remove(old.member.id)
-        await until(lambda: {player.member.status().level for player in players} == {1})
-        await until(lambda: epochs(players) == {2})
-        for player in players:
-            await player.close()
-        await old.close()
+async def test_a_feature_waits_for_a_host_whose_cluster_has_its_level(world) -> None:
+    """A host with level 1 runs a cluster of level 0, which can neither close an invite nor replace its secrets."""
+    players, _ = await cluster_of(world, 1, 2, 1)
+    [invite] = players[1].member.invites()
+    with pytest.raises(failover.Refused, match="needs library feature level 1, but the cluster has 0"):
+        await players[1].member.close_invite(invite.id)
+    with pytest.raises(failover.Refused, match="needs library feature level 1"):
+        await players[1].member.request(b"buy", key=b"order 7")
+    await players[2].member.leave()
+    del players[2]
+    await trio.sleep(3)
+    assert secret_versions(players) == {1}
+
+    await players[0].member.hand_over(players[1].member.id)
+    await until(lambda: secret_versions(players) == {2})
+    await players[0].member.close_invite(invite.id)
+    await players[0].member.request(b"buy", key=b"order 7")
 
 
-async def test_secret_rotation_waits_until_the_older_library_is_updated() -> None:
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, storage = await one_behind(world)
-        await hosts(players, players[1])
-        gone = players.pop(2)
-        await players[1].member.remove(gone.member.id)
-        await trio.sleep(3)
-        assert epochs(players) == {1}
-        await players[0].close()
-        players[0] = await world.open(storage=storage, name="Ada")
-        await until(lambda: epochs(players) == {2})
-        for player in (*players, gone):
-            await player.close()
-
-
-def epochs(players: list[Player]) -> set[int]:
+def secret_versions(players: list[Player]) -> set[int]:
     """Return the versions of the newest secrets that these members hold."""
-    directories = [player.member._parts.replica.cluster_info for player in players]
-    return {cluster_info.secrets[0].version for cluster_info in directories if cluster_info is not None}
+    return {player.member._parts.replica.cluster_info.secrets[0].version for player in players}
 
 
-async def test_an_unsupported_entry_stops_an_older_library_with_a_clear_error() -> None:
+async def test_an_unsupported_entry_stops_an_older_library_with_a_clear_error(world) -> None:
     """The test bypasses the host's feature gate, to show what the gate prevents."""
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, storage = await one_behind(world)
-        await hosts(players, players[1])
-        action = SystemCommand(0, None, ACTIONS.encode(CloseInvite(b"i" * 16)))
-        players[1].member._parts.loop.propose(RECORDS.encode(action), trio.current_time())
-        await until(lambda: players[0].events(Stopped))
-        error = players[0].events(Stopped)[0].error
-        assert isinstance(error, failover.WrongVersion) and "update the game" in str(error)
-        await players[0].close()
-        with pytest.raises(failover.WrongVersion, match="a record that this program does not support"):
-            await world.open(storage=storage, level=0)
-        players[0] = await world.open(storage=storage)
-        await settled(players)
-        for player in players:
-            await player.close()
-
-
-async def test_a_newcomer_with_an_older_library_is_not_admitted() -> None:
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        founder = await world.open(create=True)
-        await until(lambda: founder.member.is_host)
-        ticket = await founder.member.invite()
-        with pytest.raises(failover.NotAdmitted, match="feature level 1, but this program has level 0; update"):
-            await world.open(ticket=ticket, level=0)
-        await founder.close()
-
-
-async def test_an_older_library_is_rejected_after_the_feature_level_was_raised() -> None:
-    async with trio.open_nursery() as nursery:
-        world = World(nursery, Air())
-        players, storage = await one_behind(world)
-        await hosts(players, players[1])
-        await players[0].close()
-        players[0] = await world.open(storage=storage, name="Ada")
-        await until(lambda: {player.member.status().level for player in players} == {1})
-        await settled(players)
-        await players[0].close()
-        with pytest.raises(failover.WrongVersion, match="feature level 1, but this program has level 0"):
-            await world.open(storage=storage, level=0)
-        for player in players[1:]:
-            await player.close()
+    players, storages = await cluster_of(world, 1, 1, 0)
+    action = SystemCommand(0, None, ACTIONS.encode(CloseInvite(b"i" * 16)))
+    players[0].member._parts.loop.propose(RECORDS.encode(action), trio.current_time())
+    await until(lambda: players[2].events(Stopped))
+    error = players[2].events(Stopped)[0].error
+    assert isinstance(error, failover.WrongVersion) and "update the game" in str(error)
+    await players[2].close()
+    with pytest.raises(failover.WrongVersion, match="a record that this program does not support"):
+        await world.open(storage=storages[2], level=0)
+    players[2] = await world.open(storage=storages[2])
+    await settled(players)

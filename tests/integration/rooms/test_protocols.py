@@ -1,26 +1,25 @@
-"""A room stays usable for released libraries, unless its game needs protocol 4.
+"""A host upgrades an older room to its own protocol, and a member that lacks it is asked to update.
 
 tests/system/processes/test_released_rooms.py runs the real releases.
 """
+
+from contextlib import contextmanager
 
 import pytest
 import trio
 
 import failover
 from failover import NotAdmitted
-from failover.rooms import OutOfSync, RoomClosed, move, saved_rooms, stored
-from failover.rooms.host.host_clock import HostClock
+from failover.rooms import RoomClosed, move, saved_rooms
 from failover.rooms.machine import RoomMachine
-from failover.rooms.protocol.versions import FIELDS_VERSION, PROTOCOL_VERSION
+from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.session import runtime
-from failover.worlds.annotated.conversion import decode_untrusted
 from tests.unit.rooms.support.loops import Idle
 
 OFTEN = failover.Settings(timing=failover.Timing(snapshot_entries=20, kept_entries=5))
 
 
-class Before(Idle):
-    state_types = ()
+class Stepping(Idle):
     join_in_progress = True
 
     @move
@@ -29,120 +28,68 @@ class Before(Idle):
         return track.ticks
 
 
-class Bullet:
-    count = 0
+class OldMachine(RoomMachine):
+    """Announces protocol 3, as 0.4.0 does."""
 
-
-class After(Before):
-    """The same game with an entry that needs protocol 4."""
-
-    state_types = (stored(Bullet, "count"),)
-
-
-class Removed(Before):
-    """The entry is gone again. Dropping its variable takes a new version."""
-
-    version = 2
+    version = PROTOCOL_VERSION - 1
+    cluster_version_min = 1
 
 
 @pytest.fixture
-def open_old(party, monkeypatch):
-    """Open a room as a member that announces protocol 3."""
+def as_old(monkeypatch):
+    """Return a context in which the members that open or start to host are old ones."""
 
-    class OldMachine(RoomMachine):
-        version = PROTOCOL_VERSION
-
-    async def open_old(*args, game=Before):
+    @contextmanager
+    def as_old():
         with monkeypatch.context() as patch:
             patch.setattr(runtime, "RoomMachine", OldMachine)
-            return await party.open(game, *args)
+            patch.setattr("failover.rooms.machine.PROTOCOL_VERSION", OldMachine.version)
+            patch.setattr("failover.rooms.host.server.PROTOCOL_VERSION", OldMachine.version)
+            yield
 
-    return open_old
+    return as_old
 
 
-async def resume(party, game, laptop, name):
+async def resume(party, game, laptop, name, **options):
     (room,) = [each for each in saved_rooms(game) if each.name == name]
-    return await party.open(game, name, room, at=laptop.transport.address)
+    return await party.open(game, name, room, at=laptop.transport.address, **options)
 
 
 def view_of(laptop):
     return laptop.room._link.member.state
 
 
-def has_fake_names(laptop):
-    return b"not a player's name" in view_of(laptop).encoded
+async def resume_without_ben(party, as_old):
+    with as_old():
+        ada = await party.open(Stepping, "Ada")
+        ben = await party.open(Stepping, "Ben", ada.room.ticket)
+        await ada.room.start()
+        await ben.room.send(Stepping.step)
+        await ben.close()
+        await ada.close()
+    return await resume(party, Stepping, ada, "Ada", settings=OFTEN), ben
 
 
-async def test_an_unchanged_game_admits_an_old_member_after_a_period_without_any(party, open_old):
-    ada, ben, _ = await party.match(Before)
-    await ada.close()
-    await trio.sleep(10)
-    dev = await open_old("Dev", ben.room.ticket)
-    assert await dev.room.send(Before.step) == 1
-    assert has_fake_names(dev)
+async def test_an_old_newcomer_is_refused_although_an_absent_member_is_old_too(party, as_old):
+    ada, _ = await resume_without_ben(party, as_old)
+    with pytest.MonkeyPatch.context() as patch, pytest.raises(NotAdmitted, match=r"older failover .* must update"):
+        patch.setattr(runtime, "RoomMachine", OldMachine)
+        await party.open(Stepping, "Cyn", ada.room.ticket)
 
 
 @pytest.mark.parametrize("moves", [1, 50], ids=["log", "snapshot"])
-async def test_a_room_of_protocol_4_stays_usable_when_its_game_no_longer_needs_that(party, open_old, moves):
-    ada = await party.open(After, "Ada", settings=OFTEN)
-    assert not has_fake_names(ada)
-    await ada.room.start()
+async def test_an_old_member_is_asked_to_update_and_keeps_the_seat(party, as_old, moves):
+    ada, ben = await resume_without_ben(party, as_old)
     for _ in range(moves):
-        await ada.room.send(After.step)
-    await ada.close()
-    ada = await resume(party, Removed, ada, "Ada")
-    ben = await party.open(Removed, "Ben", ada.room.ticket)
-    assert await ben.room.send(Before.step) == moves + 1
-    with pytest.raises(NotAdmitted, match="older failover library"):
-        await open_old("Cyn", ada.room.ticket, game=Removed)
-
-
-async def resume_without_ben(party, open_old):
-    ada = await open_old("Ada")
-    ben = await open_old("Ben", ada.room.ticket)
-    await ada.room.start()
-    await ben.room.send(Before.step)
+        await ada.room.send(Stepping.step)
+    with as_old():
+        ben = await resume(party, Stepping, ben, "Ben")
+        await ben.until(lambda room: room.is_closed)
+    assert "update the game" in str(*ben.seen(RoomClosed))
     await ben.close()
-    await ada.close()
-    ada = await resume(party, After, ada, "Ada")
-    assert await ada.room.send(After.step) == 2
-    assert decode_untrusted(view_of(ada).encoded)["version"] == FIELDS_VERSION
-    return ada, ben
-
-
-async def test_a_room_switches_between_two_moves_when_its_last_old_member_has_updated(party, open_old):
-    ada, ben = await resume_without_ben(party, open_old)
-    with pytest.raises(NotAdmitted, match="older failover library"):
-        await open_old("Cyn", ada.room.ticket)
-    cyn = await party.open(After, "Cyn", ada.room.ticket)
-    replies = []
-    async with trio.open_nursery() as nursery:
-        nursery.start_soon(resume, party, After, ben, "Ben")
-        while has_fake_names(cyn):
-            assert len(replies) < 5000
-            replies.append(cyn.room.send(After.step))
-            await trio.sleep(0.002)
-    assert [await each for each in replies] == list(range(3, 3 + len(replies)))
-    ben = party.laptops[-1]
-    await trio.sleep(5)
-    await ada.crash()
-    assert await ben.room.send(After.step) == 3 + len(replies)
-    assert not ben.seen(OutOfSync, RoomClosed)
-
-
-async def test_a_room_switches_when_its_last_old_member_is_kicked(party, open_old):
-    ada, _ = await resume_without_ben(party, open_old)
-    await ada.room.kick("Ben")
-    await ada.until(lambda room: not has_fake_names(ada))
-
-
-async def test_removing_the_entry_before_the_switch_lets_old_members_back_in(party, open_old):
-    ada, _ = await resume_without_ben(party, open_old)
-    await ada.close()
-    ada = await resume(party, Removed, ada, "Ada")
-    cyn = await open_old("Cyn", ada.room.ticket, game=Removed)
-    assert await cyn.room.send(Before.step) == 3
-    assert decode_untrusted(view_of(cyn).encoded)["version"] == Removed.version
+    ben = await resume(party, Stepping, ben, "Ben")
+    assert await ben.room.send(Stepping.step) == moves + 2
+    assert ben.room.seat == 1
 
 
 class Patient(Idle):
@@ -153,46 +100,23 @@ class Patient(Idle):
         return ctx.time
 
 
-async def lag_s(laptop):
-    """Return how far `ctx.time` would jump, and how early the timers would fire, under a 0.3.0 host."""
-    reading = await laptop.room.send(Patient.read_clock)
-    return view_of(laptop).room.time - reading
-
-
-async def test_the_clusters_time_stops_with_the_clock_across_a_migration_and_a_resume(party):
+async def test_a_stopped_clock_keeps_its_reading_across_a_migration_and_a_resume(party):
     ada, ben = await party.match(Patient, ("Ada", "Ben"))
     await ben.room.send(Patient.pause)
+    stopped_at = await ben.room.send(Patient.read_clock)
     await trio.sleep(8)
     await ada.close()
     await trio.sleep(8)
-    assert await lag_s(ben) == pytest.approx(0, abs=0.01)
     await ben.room.send(Patient.unpause)
+    assert await ben.room.send(Patient.read_clock) == pytest.approx(stopped_at, abs=0.05)
     await ben.close()
     ben = await resume(party, Patient, ben, "Ben")
-    stopped_at = await ben.room.send(Patient.read_clock)
     await trio.sleep(8)
     await ben.room.send(Patient.unpause)
     await trio.sleep(3)
-    assert await ben.room.send(Patient.read_clock) == pytest.approx(stopped_at + 3, abs=0.05)
-    assert await lag_s(ben) == pytest.approx(0, abs=0.01)
-
-
-async def test_a_saved_offset_neither_moves_the_clock_nor_outlasts_its_match(party, monkeypatch):
-    with monkeypatch.context() as patch:
-        patch.setattr(HostClock, "hold", lambda clock, is_held: None)  # as in 0.4.0
-        (ada,) = await party.match(Patient, ("Ada",))
-        await ada.room.send(Patient.pause)
-        await trio.sleep(8)
-        stopped_at = await ada.room.send(Patient.read_clock)
-        await ada.close()
-    ada = await resume(party, Patient, ada, "Ada")
-    await trio.sleep(20)
-    await ada.room.send(Patient.unpause)
-    assert await ada.room.send(Patient.read_clock) == pytest.approx(stopped_at, abs=0.05)
-    assert await lag_s(ada) == pytest.approx(8, abs=0.1)
-    await ada.room.send(Patient.finish)
-    await ada.room.start()
-    assert await lag_s(ada) == pytest.approx(0, abs=0.01)
+    await ben.room.send(Patient.finish)
+    await ben.room.start()
+    assert await ben.room.send(Patient.read_clock) == pytest.approx(stopped_at + 3, abs=0.1)
 
 
 async def test_the_wait_for_a_guest_continues_while_the_clock_is_stopped(wifi):

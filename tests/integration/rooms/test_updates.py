@@ -11,20 +11,15 @@ from failover import NotAdmitted, WrongVersion
 from failover.rooms import (
     Game,
     InvalidMove,
-    MoveRejected,
-    OutOfSync,
     RoomClosed,
     move,
     saved,
     saved_rooms,
     timer,
 )
-from failover.rooms.machine import RoomMachine
-from failover.rooms.protocol.versions import CHANGES_VERSION
-from failover.rooms.session import runtime
 from tests.support.paths import RELEASED_DATA
 from tests.unit.api.programs.make_rooms import ROLLS, Dice, Table, describe
-from tests.unit.rooms.support.games import Diary, League, OpenDiary, SecretDiary
+from tests.unit.rooms.support.games import OpenDiary
 
 RELEASED = sorted(RELEASED_DATA.glob("rooms-*/*"))
 BONUS_AFTER_S = 25
@@ -274,85 +269,6 @@ async def test_moves_that_edited_rules_reject_in_a_replay_can_be_restored(party,
     assert len((await party.open(Dice, "Ada", room)).room.view.rolls) == ROLLS
 
 
-@pytest.fixture
-def open_old(party, monkeypatch):
-    """Open a room as a member that supports only protocol 1. tests/system/processes runs the real 0.2.0."""
-
-    async def open_old(game, *args):
-        attributes = {"version": game.version, "refuse_joiner": None}
-        with monkeypatch.context() as patch:
-            patch.setattr(runtime, "RoomMachine", type("OldMachine", (RoomMachine,), attributes))
-            return await party.open(game, *args)
-
-    return open_old
-
-
-def is_legacy(laptop):
-    return laptop.room._link.publisher.latest.room.is_legacy
-
-
-@pytest.mark.parametrize("version", [Diary.version, CHANGES_VERSION], ids=["protocol 1", "protocol 2"])
-async def test_no_one_can_choose_to_watch_until_every_member_has_updated(party, monkeypatch, version):
-    with monkeypatch.context() as patch:
-        patch.setattr(RoomMachine, "version", version)
-        ada = await party.open(SecretDiary, "Ada")
-    ben = await party.open(SecretDiary, "Ben", ada.room.code, plays=False)
-    with pytest.raises(InvalidMove, match="must update"):
-        await ben.room.watch()
-    await ben.room.ready()
-    assert ([each.move for each in ben.seen(MoveRejected)], len(ben.room.lineup)) == (["watch", "watch"], 2)
-
-
-async def test_events_in_a_room_of_protocol_1_cause_a_warning(party, open_old, caplog):
-    ada = await open_old(type("Solo", (League,), {"min_players": 1}), "Ada")
-    await ada.room.start()
-    await ada.room.send(League.announce, "again")
-    assert caplog.text.count("ctx.emit has no effect") == 1
-
-
-async def test_a_room_changes_protocol_when_its_last_old_member_has_updated(party, open_old):
-    ada = await open_old(Diary, "Ada")
-    ben, cyn = [await party.open(Diary, name, ada.room.code) for name in ("Ben", "Cyn")]
-    await ada.room.start()
-    await ada.room.send(Diary.set_alarm, 20)
-    await ada.close()
-    for number in range(20):
-        await ben.room.send(Diary.write, str(number))
-    assert is_legacy(ben)
-    pending = [cyn.room.send(Diary.write, str(number)) for number in range(200)]
-    ada = await reopen(party, Diary, ada)
-    await pending[-1]
-    await ada.until(lambda room: "ring alarm" in room.view.lines)
-    assert not any(map(is_legacy, (ada, ben, cyn)))
-    assert [line for line in ada.room.view.lines if "Cyn" in line] == [f"Cyn: {number}" for number in range(200)]
-    assert not any(each.seen(OutOfSync) for each in (ada, ben, cyn))
-
-
-async def test_an_old_member_that_continue_alone_left_behind_keeps_the_old_protocol_until_kicked(party, open_old):
-    ada = await open_old(Diary, "Ada")
-    ben = await party.open(Diary, "Ben", ada.room.code)
-    await ada.room.start()
-    await trio.sleep(2)
-    await ada.crash()
-    await ben.until(lambda room: room.is_paused)
-    await ben.room.continue_alone()
-    await trio.sleep(10)
-    await ben.until(lambda room: room.is_owner)
-    assert is_legacy(ben)
-    await ben.room.kick("Ada")
-    await ben.until(lambda room: not is_legacy(ben))
-
-
-@pytest.mark.parametrize(("version", "who"), [(1, "You"), (3, "The other players")])
-async def test_an_old_host_does_not_keep_a_joiner_with_another_version(party, open_old, version, who):
-    ada = await open_old(type("Second", (Diary,), {"version": 2}), "Ada")
-    with pytest.raises(NotAdmitted, match=f"^The room uses version 2 .* you have {version}. {who} must update.$"):
-        await party.open(type("Other", (Diary,), {"version": version}), "Ben", ada.room.ticket)
-    await trio.sleep(2)
-    await ada.until(lambda room: len(room.players) == 1)
-    assert len(saved.all_rooms(Diary)) == 1
-
-
 async def test_an_unknown_code_mentions_the_saved_room(party):
     await play(party)
     code = saved_rooms(Rules)[0].code
@@ -362,25 +278,9 @@ async def test_an_unknown_code_mentions_the_saved_room(party):
     assert caught.value.player_text.endswith(f"last saved game instead, use {code}.")
 
 
-async def test_rules_that_are_not_deterministic_are_reported_under_protocol_1(party, open_old):
-    class Drifting(Diary):
-        @move
-        def drift(self, journal, ctx):
-            journal.lines.append(str(trio.current_time()))
-
-    ada = await open_old(Drifting, "Ada")
-    ben = await party.open(Drifting, "Ben", ada.room.code)
-    await ada.room.start()
-    for _ in range(40):
-        await ada.room.send(Drifting.drift)
-    await ben.until(lambda room: ben.seen(OutOfSync) == [OutOfSync()])
-
-
-async def test_a_refused_joiner_learns_who_must_update(party, open_old):
+async def test_a_refused_joiner_learns_who_must_update(party):
     newer = type("Newer", (OpenDiary,), {"version": 2})
     first, second = await party.open(OpenDiary, "Ada"), await party.open(newer, "Ben")
-    with pytest.raises(NotAdmitted, match=r"older failover library than this room. You must update"):
-        await open_old(OpenDiary, "Cyn", first.room.ticket)
     with pytest.raises(NotAdmitted, match=r"version 1 of the game, and you have 2. The other players must update"):
         await party.open(newer, "Cyn", first.room.ticket)
     with pytest.raises(NotAdmitted, match=r"version 2 of the game, and you have 1. You must update"):

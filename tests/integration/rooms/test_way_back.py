@@ -7,7 +7,7 @@ import pytest
 import trio
 
 from failover import NotAdmitted, Settings, StorageFailed, Timing, Unreachable
-from failover.messages import JOINER_KINDS, Inquiry, Standing
+from failover.messages import Standing
 from failover.net.secrets import KNOWN_KEY, SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.node.bootstrap import archives, startup
@@ -186,24 +186,6 @@ async def test_a_copy_that_runs_alone_repeats_the_lookup_of_a_typed_code(party, 
     await ada.until(lambda room: room.is_split)
 
 
-@pytest.mark.parametrize(
-    ("has_forked", "missed"),
-    grid([False, True], ["players", "departures"], in_ci=[(False, "departures"), (True, "players")]),
-)
-async def test_a_game_with_an_older_library_takes_a_player_back(party, monkeypatch, missed, has_forked):
-    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
-    ada, other = await party.match(Evening, TWO)
-    if has_forked:
-        await go_offline(ada, other)
-    await ada.close()
-    if missed == "players":
-        other = await replace_with(party, other, "Cyn")
-    else:
-        await come_and_go(party, other.room.ticket)
-    ada = await party.open(Evening, "Ada", other.room.code)
-    await ada.until(lambda room: room.seat == 0 and not room.is_paused)
-
-
 async def test_a_player_who_missed_a_kick_and_many_departures_needs_no_code(party):
     ada, ben, _ = await party.match(Evening)
     await ben.close()
@@ -277,22 +259,6 @@ async def test_a_late_joiner_can_follow_her_partner_into_the_other_game(party, i
         assert "The room is full." in notices(dev) and moves(dev) == ["alone", "Dev"]
     else:
         assert dev.room.seat == 2 and saved("Dev", given_up=True)
-
-
-@pytest.mark.parametrize("way", ["code", *long("ticket")])
-async def test_a_late_joiner_can_enter_the_other_game_if_it_has_an_older_library(party, monkeypatch, way):
-    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})
-    ada, ben = await party.match(Evening, TWO)
-    await go_offline(ada, ben)
-    await play_offline(ada)
-    await (await replace_with(party, ben, "Dev")).close()
-    ada.turn_wifi_on()
-    await trio.sleep(10)
-    dev = await party.open(Evening, "Dev", getattr(ada.room, way))
-    await dev.until(lambda room: "enter that game's current code" in notices(dev))
-    await dev.close()
-    dev = await party.open(Evening, "Dev", getattr(ada.room, way))
-    assert moves(dev) == ["offline"] and len(saved("Dev")) == 2
 
 
 # --- kicks ---
@@ -437,7 +403,6 @@ async def test_a_kick_in_another_copy_ends_no_game_that_has_its_own_moves(party)
 
 
 async def test_a_copy_that_is_turned_away_is_kept_even_if_closing_would_delete_it(party, monkeypatch):
-    monkeypatch.setattr(startup, "JOINER_KINDS", JOINER_KINDS - {Inquiry})  # the copy opens before the refusal
     ada, ben = await party.match(Evening, TWO)
     await go_offline(ben, ada)
     await play_offline(ben)

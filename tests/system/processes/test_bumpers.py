@@ -93,15 +93,6 @@ def test_a_guide_program_plays_on_when_the_host_of_two_is_killed(start, observer
     play_through_a_kill(observer, ada, ben)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("number", [0, 1], ids=["server", "loop"])
-def test_a_readme_program_of_0_5_0_works_with_the_current_example_modules(start, observer, tmp_path, number):
-    script = save_beside_the_example(tmp_path, readme.released_blocks("e036e98b", "README.md")[number])
-    ada = start("Ada", script, "Ada")
-    ben = start("Ben", script, "Ben", ada.shown("status").split()[1])
-    play_through_a_kill(observer, ada, ben)
-
-
 def save_beside_the_example(tmp_path, program):
     script = shutil.copytree(EXAMPLES / "bumpers", tmp_path / "bumpers") / "game.py"
     (port,) = free_ports(1)

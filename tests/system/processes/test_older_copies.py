@@ -5,10 +5,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.releases import PREVIOUS
+from tests.system.processes.support.evaluating_player import Player
 from tests.system.processes.support.example_runner import Terminals
-from tests.system.processes.test_released_rooms import Player
 
-pytestmark = pytest.mark.parametrize("release", ["92765021"])
+pytestmark = pytest.mark.parametrize("release", [PREVIOUS])
 
 
 @pytest.fixture

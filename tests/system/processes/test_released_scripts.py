@@ -3,11 +3,11 @@
 import pytest
 
 from tests.support.paths import ROOT
-from tests.support.tiers import long
+from tests.support.releases import PREVIOUS
 from tests.system.support.script_game import ScriptGame, exchange_datagram, wait_until_hosting
 
 
-@pytest.mark.parametrize("release", ["d18da787", *long("d60cd357")])
+@pytest.mark.parametrize("release", [PREVIOUS])
 def test_a_game_passes_from_a_released_host_to_a_current_one_and_back(released):
     libraries = {"Ada": released, "Ben": ROOT, "Cyn": released}
     with ScriptGame(bind="127.0.0.1") as game:
@@ -25,7 +25,8 @@ def test_a_game_passes_from_a_released_host_to_a_current_one_and_back(released):
 
 
 @pytest.mark.parametrize("release", ["d18da787"])
-def test_a_released_member_never_serves_an_ended_game_and_shows_the_end_once_updated(released):
+def test_an_unsupported_member_never_serves_an_ended_game_and_shows_the_end_once_updated(released):
+    """0.6.0 announces the same versions as 0.7.0, so it cannot be refused."""
     old = {"PYTHONPATH": str(released)}
     with ScriptGame(bind="127.0.0.1") as game:
         ada, ben = game.start("Ada"), game.start("Ben", old)

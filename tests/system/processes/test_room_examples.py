@@ -4,7 +4,6 @@ import itertools
 import re
 import subprocess
 import sys
-from functools import partial
 from pathlib import Path
 
 import psutil
@@ -13,8 +12,8 @@ import pytest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.readme import blocks, released_blocks
-from tests.support.tiers import long
-from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.support.releases import PREVIOUS
+from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S
 from tests.system.processes.support.example_runner import Terminals
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
@@ -225,19 +224,8 @@ def test_rules_can_be_slow_and_not_deterministic_and_survive_a_killed_host(termi
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(
-    ("release", "late_join"),
-    [
-        ("b3402e4a", "Refused: .*older failover library than this room. You must update."),
-        ("454c94c2", "Room code"),
-        ("a41e69a5", "Room code"),
-        ("3dde5ab4", "Room code"),
-        ("440f0a6a", "Room code"),
-        ("d60cd357", "Room code"),
-    ],
-    ids=["0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"],
-)
-def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old, late_join):
+@pytest.mark.parametrize("release", [PREVIOUS])
+def test_a_room_with_a_released_member_works_and_switches_when_it_updates(terminals, start_old):
     game = terminals(TALLY)
     start_old(game, "Ada")
     code = game.expect(0, r"Room code: (\S+)")[1]
@@ -259,62 +247,40 @@ def test_a_room_with_a_released_member_works_and_switches_when_it_updates(termin
         game.expect(number, "Room code")
     take_turns(game, (1, 2, 4, 5), "roll", 81, 40)
     start_old(game, "Eve", code)
-    game.expect(6, late_join)
+    game.expect(6, "Room code")
     take_turns(game, (1, 2, 4, 5), "scramble", 1, 40)
     assert shared_state(game, (1, 2, 4, 5)).startswith(before.partition("]")[0])
 
 
-def released_guessing_game(release: str) -> str:
-    return next(each for each in released_blocks(release, "README.md") if "secret" in each)
-
-
-@pytest.mark.parametrize("release", ["e036e98b"])
+@pytest.mark.parametrize("release", [PREVIOUS])
 @pytest.mark.parametrize("is_newest_released", [False, True])
 def test_two_who_resume_without_the_last_player_continue_together(
     terminals, start_old, release, is_newest_released
 ):
-    game = terminals(released_guessing_game(release))
-    code = game.gather("Ada", "Ben")
-    start_cyn = partial(start_old, game) if is_newest_released else game.start
-    start_cyn("Cyn", code)
-    game.expect(2, "Room code")
+    game = terminals(*released_blocks(release, "docs/rooms/quickstart.md"))
+
+    def enter(name, code, *, is_released):
+        start_old(game) if is_released else game.start()
+        game.type(len(game.running) - 1, f"{name}\n{code}")
+
+    code = game.enter_all("Ada", "Ben")
+    enter("Cyn", code, is_released=is_newest_released)
+    game.expect(2, "^Code")
     for number in (1, 2, 0):
         find_secret(game, number)
         assert game.running[number].finish() == 0
 
-    game.start("Ben", code)
-    start_cyn("Cyn", code)
+    enter("Ben", code, is_released=False)
+    enter("Cyn", code, is_released=is_newest_released)
     for number in (3, 4):
-        game.expect(number, "Type 'alone'")
-    if is_newest_released:
-        game.expect(3, "Ask Cyn to continue")
-    game.type(4 if is_newest_released else 3, "alone")
+        game.expect(number, "/alone")
+    game.type(3, "/alone")
     assert find_secret(game, 3).endswith(": Ben, Cyn, Ben")
     assert find_secret(game, 4).endswith(": Ben, Cyn, Ben, Cyn")
 
 
-@pytest.mark.parametrize("release", ["b3402e4a", "454c94c2", *long("a41e69a5"), "e036e98b"])
-def test_a_released_readme_game_resumes_after_one_player_has_upgraded(terminals, start_old, release):
-    game = terminals(released_guessing_game(release))
-    start_old(game, "Ada")
-    code = game.expect(0, r"Room code: (\S+)")[1]
-    assert find_secret(game, 0).endswith(": Ada")
-    start_old(game, "Ben", code)
-    assert find_secret(game, 1).endswith(": Ada, Ben")
-    for number in (1, 0):
-        assert game.running[number].finish() == 0
-
-    game.start("Ada", code)
-    new_code = game.expect(2, r"Room code: (\S+)")[1]
-    start_old(game, "Ben", code)
-    game.start("Cyn", new_code)
-    assert find_secret(game, 2).endswith(": Ada, Ben, Ada")
-    assert find_secret(game, 3).endswith(": Ada, Ben, Ada, Ben")
-    assert find_secret(game, 4).endswith(": Ada, Ben, Ada, Ben, Cyn")
-
-
 @pytest.mark.long
-@pytest.mark.parametrize("release", ["a41e69a5"])
+@pytest.mark.parametrize("release", [PREVIOUS])
 @pytest.mark.parametrize("is_host_released", [False, True])
 def test_a_player_returns_to_a_game_in_which_only_a_late_joiner_is_left(terminals, start_old, is_host_released):
     game = terminals(TALLY)
@@ -333,90 +299,3 @@ def test_a_player_returns_to_a_game_in_which_only_a_late_joiner_is_left(terminal
     game.start("Ada", ticket)
     take_turns(game, (3, 2), "roll", 41, 2)
     shared_state(game, (2, 3))
-
-
-CARDS = """
-import runpy, sys
-from failover.rooms import create_room, join_room
-
-rules = runpy.run_path(RULES)
-name, version, *code = sys.argv[1:]
-edits = {"card_type": rules["Heal"] | rules["Attack"], "turns_type": float} if version == "2" else {}
-Cards = rules["cards_game"](**edits, version=int(version))
-with (join_room if code else create_room)(Cards, *code, name=name, bind="127.0.0.1") as room:
-    print("Room code:", room.ticket)
-    for line in sys.stdin:
-        room.poll()
-        print("=", eval(line))
-""".replace("RULES", repr(str(ROOT / "tests" / "unit" / "api" / "programs" / "make_guest_rooms.py")))
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", ["454c94c2"])
-def test_the_names_in_a_room_survive_a_host_with_the_released_library(terminals, start_old):
-    game = terminals(CARDS)
-
-    def ask(number, expression):
-        game.type(number, expression)
-        return game.expect(number, "^= (.*)")[1]
-
-    def close(number):
-        assert game.running[number].finish() == 0
-
-    game.start("Ada", "1")
-    code = game.expect(0, r"Room code: (\S+)")[1]
-    ask(0, "room.start().result()")
-    start_old(game, "Ben", "1", code)
-    hand = "[Attack(points=2), Heal(points=5)]"
-    assert ask(1, "room.view.hand") == hand
-    wait_for(lambda: ask(0, "room.survives_crash") == "True", "Ben to become a voter")
-    close(0)
-    assert ask(1, "room.send(Cards.order).result(), room.is_host") == "(Heal(points=9), True)"
-    close(1)
-    game.start("Ben", "2", code)
-    assert ask(2, "room.send(Cards.wait).result() or room.view.hand") == hand
-    assert ask(2, "room.time_left(Cards.deliver, rules['Heal'](9)) is not None") == "True"
-
-
-ALARM = """
-import sys
-from failover.rooms import Game, create_room, join_room, move, timer
-
-class Alarm(Game[list[float]]):
-    id = "org.example.alarm"
-
-    def setup(self, ctx):
-        ctx.start_timer(self.fail, 0)
-        return [float(each) for each in range(2000)]
-
-    @timer
-    def fail(self, state, ctx):
-        raise ValueError
-
-    @move
-    def scatter(self, state, ctx):
-        state[::3] = [each + 0.5 for each in state[::3]]
-        ctx.emit("scattered")
-
-name, *code = sys.argv[1:]
-with (join_room if code else create_room)(Alarm, *code, name=name, bind="127.0.0.1") as room:
-    print("Room code:", room.ticket)
-    for line in sys.stdin:
-        (room.start() if line == "start\\n" else room.send(Alarm.scatter)).result()
-        print("=", sum(room.view), *(type(each).__name__ for each in room.poll()))
-"""
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", ["454c94c2"])
-def test_a_released_member_skips_the_report_of_a_failed_timer_and_applies_fine_deltas(terminals, start_old):
-    game = terminals(ALARM)
-    start_old(game, "Ben", game.gather("Ada"))
-    game.expect(1, "Room code")
-    game.type(0, "start")
-    game.type(0, "scatter")
-    game.expect(0, "RulesFailed")
-    game.expect(0, "GameEvent", anywhere=True)
-    game.type(1, "scatter")
-    shown = game.expect(1, "= (.*)")[1].split()
-    assert (shown[0], shown.count("GameEvent"), shown.count("EventsMissed")) == ("1999667.0", 2, 0)

@@ -5,10 +5,10 @@ import shutil
 import signal
 import sys
 
-import psutil
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.support.children import Child
@@ -146,9 +146,9 @@ def test_closing_the_lid_of_one_of_two_leaves_the_other_playing(tmp_path, requir
         assert party.alarms() == []
 
 
-@pytest.mark.parametrize("release", [*long("454c94c2", "3dde5ab4", "d18da787", "d60cd357"), "a41e69a5"])
+@pytest.mark.parametrize("release", [PREVIOUS])
 @pytest.mark.parametrize("victim", ["Ada", *long("Ben")], ids=["released", "current"])
-def test_a_room_of_two_survives_a_kill_if_one_has_a_released_library_that_can(tmp_path, released, victim):
+def test_a_room_of_two_survives_a_kill_if_one_has_the_previous_release(tmp_path, released, victim):
     def launch(program, options):
         return Child(program, options, root=released if options["name"] == "Ada" else ROOT)
 
@@ -158,29 +158,3 @@ def test_a_room_of_two_survives_a_kill_if_one_has_a_released_library_that_can(tm
         party.kill_during_play(victim)
         party.check_history()
         assert party.alarms() == []
-
-
-@pytest.mark.long
-@pytest.mark.parametrize("release", ["b3402e4a"])
-@pytest.mark.parametrize("victim", ["Ada", "Ben"], ids=["released", "current"])
-def test_a_kill_pauses_a_room_of_two_if_one_has_the_released_library(tmp_path, released, victim):
-    """Ada has the released library. She creates the room, because a current room would not admit her."""
-
-    def launch(program, options):
-        return Child(program, options, root=released if options["name"] == "Ada" else ROOT)
-
-    with Party(tmp_path, launch=launch, bind="127.0.0.1") as party:
-        party.start_match("Ada", "Ben")
-        for name in party.running:
-            party.wait_until(name, lambda status: len(status["voters"]) == 2)
-        party.move()
-        # Without their watchdogs, even two current libraries would pause.
-        wait_for(lambda: all(psutil.Process(each.pid).children() for each in party.running.values()), "watchdogs")
-        with party.playing():
-            assert not any(party.status(name)["survives_crash"] for name in party.running)
-            party.kill(victim)
-            party.check_stays_paused(*party.running)
-            party.launch(victim)
-            # That release opens a new code if it becomes the host before a peer has sent it the old one.
-            party.wait_until_seated(victim, keeps_code=victim != "Ada")
-        party.check_resumes()

@@ -8,10 +8,10 @@ import sys
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.system.support.program import Program
 from tests.system.support.script_game import ScriptGame
 
-RELEASE = "e036e98b"
 CALLER = """
 import encodings.idna  # the other user may be unable to read the standard library
 import os, socket, sys
@@ -78,7 +78,7 @@ def test_another_user_of_the_computer_cannot_play_as_this_player(game, require):
 
 
 def test_a_game_that_adopts_a_script_keeps_its_save_but_only_in_a_new_version(game, library_of):
-    released = library_of(RELEASE)
+    released = library_of(PREVIOUS)
     with start_direct(released, name="Ada") as old:
         game.code = old.expect(r"ticket: (\S+)\n")[1]
         old.expect("saved")

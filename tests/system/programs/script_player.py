@@ -12,7 +12,6 @@ import threading
 from failover import FailoverError
 from failover.hosting import share_hosting
 from failover.hosting.carrier import tunnel
-from failover.hosting.player import supervisor
 
 
 def report(kind, value):
@@ -49,6 +48,8 @@ def obey(hosting):
             }
             report("status", json.dumps(status))
         elif command == "wait":
+            from failover.hosting.player import supervisor  # a released library runs this program too
+
             supervisor.WAIT_S = float(argument)
         elif command == "limit":
             tunnel.DIRECT_BYTES_PER_S = float(argument)

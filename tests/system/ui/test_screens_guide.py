@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.readme import blocks, released_blocks
+from tests.support.releases import PREVIOUS
 from tests.support.tiers import long
 from tests.system.support.program import Program
 from tests.system.ui.support.ready_made import ScreensWindow
@@ -15,7 +16,7 @@ GUIDE = "docs/screens.md"
 RULES, PYGAME, PYGLET, _ = blocks(GUIDE)
 
 
-@pytest.fixture(params=["current", *long("d18da787", "d60cd357")])
+@pytest.fixture(params=["current", *long(PREVIOUS)])
 def samples(request):
     return blocks(GUIDE) if request.param == "current" else released_blocks(request.param, GUIDE)
 

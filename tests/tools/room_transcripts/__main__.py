@@ -15,7 +15,7 @@ from tests.tools.benchmarks.comparison import extract
 
 @click.command()
 @click.argument("revision")
-@click.option("--seeds", default=6, help="The number of transcripts for each protocol.")
+@click.option("--seeds", default=6, help="The number of transcripts.")
 def main(revision, seeds):
     """Print transcripts from the library of REVISION."""
     with tempfile.TemporaryDirectory() as folder:

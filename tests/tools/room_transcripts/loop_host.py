@@ -1,11 +1,10 @@
-"""Runs the steps of a transcript with ticks and live values, under release 0.4.0 or any later library."""
+"""Runs the steps of a transcript with ticks and live values."""
 
 from unittest import mock
 
 from failover.rooms.game import RoomRandom
 from failover.rooms.host.referee import Referee
 from failover.rooms.host.ticker import Ticker
-from failover.rooms.protocol import versions
 from failover.rooms.protocol.changes import encode_change, encode_room
 from failover.rooms.protocol.commands import parse_command_untrusted
 from failover.rooms.protocol.play import record_of
@@ -17,19 +16,14 @@ from failover.worlds.catalog.catalog import Catalog
 from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 
 
-def encode_for_protocol_4(room):
-    return encode_room(room, versions.FIELDS_VERSION, versions.FIELDS_VERSION)
-
-
 class LoopHost:
-    def __init__(self, game, epoch, encode_room=encode_room):
+    def __init__(self, game, epoch):
         # The real digest depends on the Python version, and on whether modules such as numpy have been imported.
         with mock.patch.object(Catalog, "digest", return_value="0" * 16):
             self.schema = Schema(game)
         self.live = {}
         self.referee = Referee(self.schema, lambda name, error: None, live=lambda: self.live)
         self.epoch = epoch
-        self.encode_room = encode_room
         self.ticker = Ticker(self.schema)
         self.room = migrated(self.schema, RoomState())
         self.encoded = b""
@@ -44,7 +38,7 @@ class LoopHost:
         self.ticker.follow(self.room)
 
         reply = answer.encode()
-        encoded = self.encode_room(self.room)
+        encoded = encode_room(self.room)
         entries = encode_change(before.revision, self.encoded, encoded, reply, record_of(command, answer))
         self.encoded = encoded
         return Step(name, data.hex(), fingerprint(reply), fingerprint(*entries))

@@ -2,19 +2,15 @@
 
 import math
 import random
-from dataclasses import replace
 from unittest import mock
 
 import pytest
 
-from failover import MalformedBytes, UsageError
+from failover import UsageError
 from failover.rooms import LocalRoom, RulesFailed, move, tick, timer
 from failover.rooms.player.publisher import Publisher
-from failover.rooms.protocol.changes import decode_room_untrusted, encode_room
-from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import schema_of
-from failover.worlds.annotated.conversion import decode_untrusted, encode
 from tests.unit.rooms.support.loops import Idle, Runner
 
 
@@ -122,17 +118,6 @@ def test_an_invalid_rate_is_refused(rate):
 def test_an_invalid_tick_method_is_refused(method, message):
     with pytest.raises(UsageError, match=message):
         LocalRoom(type("Wrong", (Runner,), {"update": tick(60)(method)}), ["Ada"])
-
-
-def test_the_clock_and_the_inputs_add_no_field_that_older_members_would_reject():
-    before = RoomState(banned=("Eve",))
-    room = replace(before, clock=GameClock(2.0, 0.0), inputs=(0, 7))
-    assert decode_room_untrusted(encode_room(room)) == room
-    plain = decode_untrusted(encode_room(room))
-    assert plain.keys() == decode_untrusted(encode_room(before)).keys()
-    plain["banned"][-1] += "x"
-    with pytest.raises(MalformedBytes):
-        decode_room_untrusted(encode(plain))
 
 
 def test_pacing_skips_fewer_states_on_a_link_with_jitter_and_ends_at_the_latest():

@@ -11,7 +11,6 @@ from failover import DeterministicRandom, UsageError
 from failover.rooms import Game, InvalidMove, LocalRoom, move, timer
 from failover.rooms.game import RoomRandom
 from failover.rooms.machine import RoomMachine
-from failover.rooms.rules.saved_types import SavedTypes
 from failover.rooms.rules.schema import schema_of
 from failover.worlds.annotated.conversion import encode
 from tests.unit.rooms.support.driver import Driver
@@ -294,17 +293,11 @@ def test_a_failing_setup_leaves_the_room_in_the_lobby():
 
 
 @pytest.mark.parametrize(
-    ("is_legacy", "has_types", "digest"),
-    [
-        (True, False, "7c8ac53c4e9b48bd9b0e65d32c27b7e7"),
-        (False, False, "ad18493e988a4d2914ce5fc6ea0a406a"),
-        (False, True, "7b497452c6606884fe3bd15a8f6877cf"),
-    ],
+    ("is_legacy", "digest"),
+    [(True, "7c8ac53c4e9b48bd9b0e65d32c27b7e7"), (False, "eb0da98b75f3fc4e95d406583aa8df0e")],
 )
-def test_the_storage_format_of_a_room_is_unchanged(is_legacy, has_types, digest, monkeypatch):
+def test_the_storage_format_of_a_room_is_unchanged(is_legacy, digest):
     """Saved rooms contain these commands and this snapshot. If this test fails, write a migration."""
-    if not has_types:
-        monkeypatch.setattr(SavedTypes, "dump", lambda self: "")
     driver = Driver(Diary, starts=False, is_legacy=is_legacy)
     for command in (["list"], ["add bot", "Bot"], ["ready", True], ["start"], ["tick"]):
         assert driver.apply(command) is None

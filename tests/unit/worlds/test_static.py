@@ -10,8 +10,7 @@ from failover.rooms import Game, LocalRoom, adapter, static, stored, tick, trans
 from failover.rooms.host.referee import Referee
 from failover.rooms.player.frame import Reader
 from failover.rooms.protocol.event_log import Inbox
-from failover.rooms.protocol.versions import FIELDS_VERSION
-from failover.rooms.rules.schema import Schema, schema_of
+from failover.rooms.rules.schema import Schema
 from failover.worlds.annotated.conversion import encode
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.constants.guard import Constants
@@ -383,7 +382,6 @@ def test_static_can_be_added_to_a_saved_game_and_removed_again(model, game):
         table.run("world.unit.tile.height += 1")
         assert (table.view.map is table.step().map) == (rules is game)
         assert table.view.map.rows[0][0].height == height
-    assert schema_of(plain).protocol_version < schema_of(game).protocol_version == FIELDS_VERSION
 
 
 def test_a_migration_must_supply_a_new_attribute_of_a_static_object(game, monkeypatch):

@@ -18,7 +18,7 @@ from failover.state.log_records import Ancestor, TermEnd
 UNKNOWN_S = 3.0
 """How long a side gets to elect a host, or to find out that it has not played, before a split is reported.
 
-Witnesses and members with library version 0.2 never find out.
+A witness never finds out.
 """
 OUTAGE_S = 5.0
 """How long a member waits for its quorum before it leaves a side on which other members may have played."""
@@ -117,8 +117,6 @@ class MeetingFacts:
     typed: Typed = Typed.NOTHING
     yields: bool = False
     is_witness: bool = False
-    peer_keeps_play: bool = True
-    """False for a peer with failover 0.3.0 or older, which gives up its play whenever it has no quorum."""
 
 
 @immutable
@@ -193,7 +191,7 @@ def _is_blocked(facts: MeetingFacts) -> bool:
     if ours.has_host and theirs.has_host:
         return ours.has_played is not False and theirs.has_played is not False
     if ours.has_host:
-        return facts.peer_keeps_play and theirs.has_played is True
+        return theirs.has_played is True
     return theirs.has_host and (ours.has_played is True or facts.typed is Typed.UNANSWERED)
 
 

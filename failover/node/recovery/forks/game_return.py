@@ -8,7 +8,7 @@ from functools import partial
 from failover.encoding.displayed_text import displayed_name
 from failover.events import GenerationMet
 from failover.ids import Generation, MemberId, mutable
-from failover.messages import InquiryAnswer, JoinAccepted, LineageWithLogEnds, Standing, Waiting
+from failover.messages import InquiryAnswer, JoinAccepted, Lineage, Standing, Waiting
 from failover.net.secrets import Secrets
 from failover.node.bootstrap.join_client import store_secrets
 from failover.node.bootstrap.rejoin import RejoinAsJoiner
@@ -38,7 +38,7 @@ class _Answered:
     name: str
     route: Route
     standing: Standing
-    lineage: LineageWithLogEnds
+    lineage: Lineage
     is_verified: bool
     since: float
     timers: MeetingTimers = MeetingTimers()
@@ -74,7 +74,6 @@ class GameReturn:
         self._histories = Histories(context, generations)
         self._trust = trust
         self._answered: dict[MemberId, _Answered] = {}
-        self._answered_by_older: set[MemberId] = set()
         self._paused_peers: dict[MemberId, tuple[str, float]] = {}
         """The name of each member of this generation that has answered without a host, and when it last did."""
         self._waiting_at: dict[MemberId, float] = {}
@@ -83,8 +82,6 @@ class GameReturn:
         self._obstacle_until = -math.inf
         self.is_turned_away = False
         """Whether the game that the player has asked for would admit them only with a new key."""
-        self.is_refused_by_older = False
-        """Whether a game with an older library has no seat for this member, which it may never have known."""
 
     @property
     def obstacle(self) -> str:
@@ -135,7 +132,7 @@ class GameReturn:
 
     def has_answered(self, member: MemberId) -> bool:
         """Return whether a peer has reported this member's standing."""
-        return member in self._answered or member in self._answered_by_older
+        return member in self._answered
 
     def generation_of(self, member: MemberId) -> Generation | None:
         """Return the generation from which a peer is answering, if any."""
@@ -201,7 +198,11 @@ class GameReturn:
             if not self._meetings.typed_game.defers_removal(peer.generation):
                 self._context.stop_as_removed()
         elif peer.step is Step.REPORT_REMOVAL:
-            self._report_exclusion(peer.route, f"you were removed from {peer.name}'s game")
+            self.is_turned_away |= peer.route.is_typed
+            self._set_obstacle(
+                f"you were removed from {peer.name}'s game. You keep this copy. To join as a new player, enter "
+                "that game's current code"
+            )
         elif peer.step is Step.REPORT_PAUSE:
             self._set_obstacle(f"{peer.name}'s game, to which the code leads, is waiting for other players")
         elif peer.step is Step.REPORT_UNVERIFIED:
@@ -213,7 +214,7 @@ class GameReturn:
             self._set_obstacle("")
 
     def _compare(self, peer: _Answered) -> Comparison:
-        return self._histories.compare(peer.lineage, peer.lineage.committed, peer.lineage.departures)
+        return self._histories.compare(peer.lineage, peer.lineage.departures)
 
     def _facts_about(self, peer: _Answered, now: float) -> AnswerFacts:
         answered = self._answered.values()
@@ -255,42 +256,18 @@ class GameReturn:
             is_paused = self._inquiries.is_answering(peer.member) and not peer.lineage.has_host
             self._context.events.put(event if is_split or is_paused else self._meetings.end_of(event))
 
-    def _report_exclusion(self, route: Route, cause: str) -> None:
-        self.is_turned_away |= route.is_typed
-        self._set_obstacle(f"{cause}. You keep this copy. To join as a new player, enter that game's current code")
-
     def _set_obstacle(self, reason: str) -> None:
         self._obstacle = reason
         self._obstacle_until = self._context.loop.clock() + OBSTACLE_S
         self._context.lifecycle.notify_status()
 
     def on_accepted(self, sender: MemberId, accepted: JoinAccepted) -> None:
-        """Take the secrets and members from a verified peer. An older library sends them without an answer."""
-        route = self._inquiries.route_to(sender)
-        if route is None or not accepted.secrets:
+        """Take the secrets and members from a verified peer in this generation."""
+        peer = self._answered.get(sender)
+        if peer is None or peer.step is not Step.CONNECT or self._inquiries.route_to(sender) is None:
             return
-        if (peer := self._answered.get(sender)) is not None:
-            if peer.step is Step.CONNECT and accepted.generation == self._engine.generation:
-                self._connect(accepted)
-        elif self._inquiries.is_older(sender):
-            self._answered_by_older.add(sender)
-            if self._is_known(sender) or hmac.compare_digest(accepted.secrets[0].psk, self._newest_secrets().psk):
-                self._connect(accepted)
-            elif route.is_typed:
-                self._set_obstacle(
-                    "the game with this code has an older failover library, which cannot take you back. Its "
-                    "players must update, or one that you have played with must return"
-                )
-
-    def on_refused(self, sender: MemberId) -> None:
-        """Handle a refusal, which is how an older library reports that this member has no seat."""
-        route = self._inquiries.route_to(sender)
-        if route is not None and self._inquiries.is_older(sender) and (route.is_typed or self._is_known(sender)):
-            self._answered_by_older.add(sender)
-            self.is_refused_by_older = True
-            self._report_exclusion(route, "the running game has no seat for you")
-
-    def _connect(self, accepted: JoinAccepted) -> None:
+        if not accepted.secrets or accepted.generation != self._engine.generation:
+            return
         if accepted.secrets[0].version > self._newest_secrets().version:
             self._directory.add_secrets(accepted.secrets[0])
             secrets = self._engine.with_peers(lambda peers, _: peers.secrets)

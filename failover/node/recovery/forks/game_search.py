@@ -15,7 +15,6 @@ import trio
 
 from failover.errors import FailoverError
 from failover.ids import MemberId, immutable
-from failover.messages import JoinRequest
 from failover.net.addresses import Address, AnyAddress, is_safe_target
 from failover.net.lan import short_code_text
 from failover.net.peers import Peers
@@ -102,8 +101,7 @@ class GameSearch:
         self._meetings = meetings
         self._trust = trust
         self._transport = transport
-        own = startup.info
-        self._inquiries = Inquiries(JoinRequest(b"", own.name, own.addresses, own.versions))
+        self._inquiries = Inquiries()
         self.answers = GameReturn(context, directory, generations, meetings, self._inquiries, trust)
         self.rejoin_failure = startup.rejoin_failure
         """See `StartupState.rejoin_failure`."""

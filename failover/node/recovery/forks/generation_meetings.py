@@ -8,16 +8,15 @@ from dataclasses import replace
 from functools import partial
 from typing import NoReturn
 
-from failover.errors import Refused, UsageError
+from failover.errors import UsageError
 from failover.events import GenerationMet
-from failover.ids import Generation, LogEnd, LogIndex, MemberId, mutable
+from failover.ids import Generation, LogIndex, MemberId, mutable
 from failover.messages import (
     DEPARTURES_MAX,
     LINEAGE_MAX,
     GenerationEnded,
     Lineage,
-    LineageWithLogEnds,
-    LineageWithMoves,
+    LineageV1,
 )
 from failover.net.peers import Peers
 from failover.node.bootstrap.rejoin import NOTE_REFUSED_BY
@@ -35,8 +34,6 @@ from failover.util.trio_tools import ki_protected
 ANNOUNCE_INTERVAL_S = 1.0
 EXPIRY_S = 5.0
 """A peer that has sent no `Lineage` for this many seconds no longer counts as running."""
-OLDER_LIBRARY_S = 1.5
-"""A peer counts as having an older library if it has sent no `LineageWithLogEnds` within this many seconds."""
 
 
 @mutable
@@ -44,7 +41,6 @@ class _Meeting:
     """What this member knows about one peer in another generation."""
 
     theirs: Lineage
-    began_at: float
     heard_at: float
     blocked_at: float
     """When play last kept a member from joining a side that has a host, or may have."""
@@ -134,7 +130,7 @@ class GenerationMeetings:
     def ahead(self) -> dict[MemberId, bool]:
         """The peers that this member would follow, if they have a host (True) or else further play (False)."""
         followed = {member: each.theirs for member, each in self._reporting().items() if each.may_follow}
-        return {member: each.has_host for member, each in followed.items() if each.has_host or _has_played(each)}
+        return {member: each.has_host for member, each in followed.items() if each.has_host or each.has_played}
 
     @property
     def diverged(self) -> set[MemberId]:
@@ -166,12 +162,21 @@ class GenerationMeetings:
             return
         now, known = self._loop.clock(), self._meetings.get(sender)
         if known is None or known.generation != lineage.line[0].generation or now - known.heard_at > EXPIRY_S:
-            self._meetings[sender] = _Meeting(lineage, now, now, now, reported=known.reported if known else None)
+            self._meetings[sender] = _Meeting(lineage, now, now, reported=known.reported if known else None)
             self._context.lifecycle.notify_status()
-        elif isinstance(lineage, type(known.theirs)):  # a peer may also send the older forms, which say less
+        else:
             known.theirs, known.heard_at = lineage, now
             known.is_joining = False
         self.review()
+
+    def on_older_lineage(self, sender: MemberId) -> None:
+        """Answer a peer that cannot read a `Lineage`, so that it asks to join instead of waiting forever.
+
+        The host then admits it, or asks it to update. This member never moves to such a peer's generation.
+        """
+        if sender not in self._meetings and self.is_settled:
+            message = LineageV1(self._generations.lineage()[:LINEAGE_MAX], self._has_host())
+            self._loop.with_peers(lambda peers, now: peers.send_to_joiner(sender, message, now))
 
     def on_ended(self, sender: MemberId, generation: Generation) -> None:
         """Record a peer's `GenerationEnded`."""
@@ -233,7 +238,7 @@ class GenerationMeetings:
 
     def _review_meeting(self, member: MemberId, meeting: _Meeting, now: float) -> None:
         """Apply the rule to one running peer."""
-        comparison = self._compare(meeting, now)
+        comparison = self._compare(meeting)
         facts = self.facts_about(meeting.theirs, comparison)
         decision = fork_rules.decide(facts, meeting.timers, now)
         meeting.timers = decision.timers
@@ -266,31 +271,20 @@ class GenerationMeetings:
         is_allowed = self._context.settings.rejoins and generation != self._refused_by
         return MeetingFacts(
             ours=Side(self._has_host(), fork_rules.has_played(comparison, is_witness=is_witness)),
-            theirs=Side(theirs.has_host, _has_played(theirs)),
+            theirs=Side(theirs.has_host, theirs.has_played),
             is_safe_to_leave=fork_rules.is_safe_to_leave(
                 comparison, is_abandoned_witness=is_witness and self._have_all_voters_left()
             ),
             no_quorum_s=self.no_quorum_s,
-            may_join=is_allowed and self._can_admit(theirs) and typed in (Typed.NOTHING, Typed.THEIRS),
+            may_join=is_allowed and typed in (Typed.NOTHING, Typed.THEIRS),
             typed=typed,
             yields=self._yields_to(theirs),
             is_witness=is_witness,
-            peer_keeps_play=isinstance(theirs, LineageWithLogEnds),
         )
 
-    def _compare(self, meeting: _Meeting, now: float) -> Comparison:
-        theirs = meeting.theirs
-        if isinstance(theirs, LineageWithLogEnds):
-            committed = theirs.committed
-        elif now - meeting.began_at >= OLDER_LIBRARY_S:
-            committed = theirs.line[0].index  # an older library reports only the end of its log
-        else:
-            committed = LogIndex(0)
-        departures: list[LogEnd] = []
-        for each in self._meetings.values():
-            if isinstance(each.theirs, LineageWithLogEnds):
-                departures += each.theirs.departures
-        return self._histories.compare(theirs, committed, departures)
+    def _compare(self, meeting: _Meeting) -> Comparison:
+        departures = [end for each in self._meetings.values() for end in each.theirs.departures]
+        return self._histories.compare(meeting.theirs, departures)
 
     def _have_all_voters_left(self) -> bool:
         membership = self._engine.view.membership
@@ -309,12 +303,12 @@ class GenerationMeetings:
         leader = self._engine.view.leader
         return leader is not None and leader not in self._foreign_peers()
 
-    def own_lineage(self, member: MemberId, generation: Generation | None) -> LineageWithLogEnds:
+    def own_lineage(self, member: MemberId, generation: Generation | None) -> Lineage:
         """Describe this member's history to a peer in `generation`, without comparing the two."""
         # Read the commit index first. If it were newer than `line`, it could refer to other entries.
         committed = self._engine.with_core(lambda core, _: core.commit_index)
         departures = self._generations.departures_from(generation) if generation else ()
-        return LineageWithLogEnds(
+        return Lineage(
             line=self._generations.lineage()[:LINEAGE_MAX],
             has_host=self._has_host(),
             has_played=None,
@@ -327,22 +321,10 @@ class GenerationMeetings:
     def _send(
         self, member: MemberId, theirs: Lineage | None = None, has_played: bool | None = None, matched: int = 0
     ) -> None:
-        """Send this member's lineage in each form, from the newest down to the one that the peer has used."""
         self.report_end(member)
         own = self.own_lineage(member, theirs.line[0].generation if theirs else None)
-        forms = (
-            replace(own, has_played=has_played, matched=LogIndex(matched)),
-            LineageWithMoves(own.line, own.has_host, has_played, LogIndex(matched)),
-            Lineage(own.line, own.has_host),
-        )
-
-        def send(peers: Peers, now: float) -> None:
-            for message in forms:
-                peers.send_to_joiner(member, message, now)
-                if type(message) is type(theirs):
-                    return
-
-        self._loop.with_peers(send)
+        message = replace(own, has_played=has_played, matched=LogIndex(matched))
+        self._loop.with_peers(lambda peers, now: peers.send_to_joiner(member, message, now))
 
     def _report(self, meeting: _Meeting, event: GenerationMet) -> None:
         last = meeting.reported
@@ -352,17 +334,11 @@ class GenerationMeetings:
 
     # --- moving ---
 
-    def _can_admit(self, theirs: Lineage) -> bool:
-        """Return False if this would be a return to an earlier generation, and the peer is too old to allow it."""
-        return isinstance(theirs, LineageWithMoves) or theirs.line[0].generation not in self._generations.visited()
-
     def _met_in(self, generation: Generation) -> dict[MemberId, _Meeting]:
         """Return the peers that can admit this member to `generation`, with the most recently heard first."""
         latest_first = sorted(self._meetings.items(), key=lambda item: -item[1].heard_at)
         met = {member: each for member, each in latest_first if each.generation == generation}
-        met = {member: each for member, each in met.items() if not each.is_joining} or met
-        newer = {member: each for member, each in met.items() if isinstance(each.theirs, LineageWithMoves)}
-        return newer or met
+        return {member: each for member, each in met.items() if not each.is_joining} or met
 
     def rejoin(self, generation: Generation) -> None:
         """Give up this member's history as it now stands, and move to `generation`."""
@@ -373,11 +349,6 @@ class GenerationMeetings:
                 "not met any of its members; wait for a GenerationMet event"
             )
         meeting = next(iter(met.values()))
-        if not self._can_admit(meeting.theirs):
-            raise Refused(
-                "cannot return to that game: this member has already belonged to that generation, and its members "
-                "run an older version of the library; update them, or join with a ticket and a new storage file"
-            )
         now = self._loop.clock()
         has_host = self._has_host()
         if (has_host and self._is_given_up(generation, now)) or self._generations.is_leaving:
@@ -385,7 +356,7 @@ class GenerationMeetings:
         # If both sides stop at once, neither finds a host. One gives up first, resumes, and admits the other.
         is_persistent = meeting.theirs.has_host and (not has_host or self._yields_to(meeting.theirs))
         self._engine.stop()
-        self._leave(meeting, self._compare(meeting, now), attempts=2 if is_persistent else 1)
+        self._leave(meeting, self._compare(meeting), attempts=2 if is_persistent else 1)
 
     def _is_given_up(self, generation: Generation, now: float) -> bool:
         """Return whether a generation's members have just left it for this one, so that it no longer runs."""
@@ -401,14 +372,9 @@ class GenerationMeetings:
             meeting.generation,
             comparison,
             [self._directory.info(each) for each in contacts],
-            is_by_request=any(isinstance(each.theirs, LineageWithMoves) for each in contacts.values()),
             attempts=attempts,
         )
         leaving.leave(self._context, self._generations, plan)
-
-
-def _has_played(theirs: Lineage) -> bool | None:
-    return theirs.has_played if isinstance(theirs, LineageWithMoves) else None
 
 
 def _outline(event: GenerationMet) -> tuple[object, ...]:

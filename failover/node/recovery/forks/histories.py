@@ -13,7 +13,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
-from failover.messages import Lineage, LineageWithLogEnds, LineageWithMoves
+from failover.messages import Lineage
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX
 from failover.node.recovery.forks.fork_rules import Comparison
 from failover.node.recovery.forks.generations import Generations
@@ -48,12 +48,11 @@ class Histories:
         self._previewed_moves: list[LogIndex] = []
         """The indexes of the play among the entries that were unapplied when the log ended at `_previewed_end`."""
 
-    def compare(self, theirs: Lineage, committed: LogIndex, departures: Sequence[LogEnd]) -> Comparison:
+    def compare(self, theirs: Lineage, departures: Sequence[LogEnd]) -> Comparison:
         """Compare the local log with a peer's.
 
         Args:
             theirs: The peer's latest report.
-            committed: The peer's commit index.
             departures: Where the logs of other members ended when they left their generations.
         """
         mine = self._generations.lineage()
@@ -73,7 +72,7 @@ class Histories:
             has_moves=max(moves) > facts.matched,
             has_play=last_play > facts.matched,
             is_loss_accepted=last_play <= facts.given_up,
-            is_final=not (is_peer_in_parent and committed < last_play <= facts.matched),
+            is_final=not (is_peer_in_parent and theirs.committed < last_play <= facts.matched),
             is_current=facts.is_current,
         )
 
@@ -95,7 +94,7 @@ class Histories:
             terms = [*own_fork.terms, *(each for each in terms if each.last_index <= own_fork.index)]
         matched = shared_index(terms, shared)
         # The peer's figure refers to an earlier report, so it is used only for entries that cannot have changed.
-        if isinstance(theirs, LineageWithMoves) and (not is_in_parent or theirs.matched < log.base_index):
+        if not is_in_parent or theirs.matched < log.base_index:
             matched = max(matched, min(theirs.matched, shared.index))
         if is_in_parent and _is_up_to_date(shared, log):
             # Raft would let the fork's founder overwrite this log, because it had every entry that was committed
@@ -103,11 +102,10 @@ class Histories:
             matched = max(matched or log.last_index, core.commit_index)
             confirmable = matched
         else:
-            known = (*departures, *self._implied_departure(log, theirs))
-            own = [each for each in known if each.generation == generation]
+            own = [each for each in departures if each.generation == generation]
             confirmable = last_confirmable(log, core.commit_index, self._me, own)
         given_up = LogIndex(0)
-        listed = theirs.given_up if isinstance(theirs, LineageWithLogEnds) else None
+        listed = theirs.given_up
         # Only a group has an administrator who can speak for all members.
         if listed is not None and self._generations.is_group and self._holds(log, listed):
             given_up = listed.index
@@ -124,19 +122,6 @@ class Histories:
     def _holds(self, log: LogReader, end: LogEnd) -> bool:
         """Return whether the log that `end` describes is a prefix of the local log."""
         return end.generation == self._engine.generation and log.term_at(end.index) == end.term
-
-    def _implied_departure(self, log: LogReader, theirs: Lineage) -> list[LogEnd]:
-        """Name the founder of a fork if there was only one other member. Older libraries do not report it."""
-        for child, parent in zip(theirs.line, theirs.line[1:], strict=False):
-            at = log.membership_at(parent.index)
-            if parent.generation != self._engine.generation or at is None or not parent.terms:
-                continue
-            others = at.membership.members - {self._me}
-            if len(others) == 1 and child.generation not in self._generations.visited():
-                end = LogEnd(min(others), parent.generation, parent.terms[0].term, parent.index)
-                # A founder whose log had diverged may have been removed from the local one by that index.
-                return [end] if self._holds(log, end) else []
-        return []
 
     def _moves(self, facts: _LogFacts) -> list[LogIndex]:
         """Return the index of the last play that was applied, and those of any unapplied play that matters."""

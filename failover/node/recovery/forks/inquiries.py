@@ -8,7 +8,7 @@ import math
 from collections.abc import Mapping, Sequence
 
 from failover.ids import MemberId, immutable, mutable
-from failover.messages import Inquiry, JoinRequest
+from failover.messages import Inquiry
 from failover.net.addresses import Address
 from failover.net.peers import Peers
 from failover.net.secrets import Credentials
@@ -16,8 +16,6 @@ from failover.net.secrets import Credentials
 ROUTE_TIMEOUT_S = 3.0
 """How long a route may go without an answer before the next one is tried."""
 REPEAT_S = 1.0
-OLDER_LIBRARY_S = 1.0
-"""A peer that is connected for this long without answering is assumed not to know `Inquiry`."""
 BACKOFF_MIN_S = 1.0
 
 
@@ -41,21 +39,13 @@ class _Attempt:
     """The route in use, or None during the backoff after the last one."""
     tried: int = 0
     backoff_s: float = BACKOFF_MIN_S
-    connected_at: float = math.inf
     answered_at: float | None = None
-    is_older: bool = False
 
 
 class Inquiries:
-    """Tries each peer's routes in turn, and stays on one for as long as the peer answers.
+    """Tries each peer's routes in turn, and stays on one for as long as the peer answers."""
 
-    Args:
-        older_inquiry: What a ticket's contact is sent if it has an older library. It must name no valid invite, so
-            that it cannot admit this member as a newcomer.
-    """
-
-    def __init__(self, older_inquiry: JoinRequest) -> None:
-        self._older_inquiry = older_inquiry
+    def __init__(self) -> None:
         self._attempts: dict[MemberId, _Attempt] = {}
 
     def route_to(self, member: MemberId) -> Route | None:
@@ -67,15 +57,10 @@ class Inquiries:
         """Return whether a peer has answered on its current route."""
         return member in self._attempts and self._attempts[member].answered_at is not None
 
-    def is_older(self, member: MemberId) -> bool:
-        """Return whether a peer has been sent `older_inquiry`, and has not answered an `Inquiry` since."""
-        return member in self._attempts and self._attempts[member].is_older
-
     def record_answer(self, member: MemberId, now: float) -> None:
         """Keep using the current route to a peer."""
         attempt = self._attempts[member]
         attempt.answered_at = now
-        attempt.is_older = False
         attempt.deadline = now + ROUTE_TIMEOUT_S
         attempt.backoff_s = BACKOFF_MIN_S
         attempt.tried = 0
@@ -101,17 +86,10 @@ class Inquiries:
                 if attempt.route is not None:
                     peers.connect_as_joiner(member, attempt.route.addresses, attempt.route.credentials, now)
                     peers.send_as_joiner(member, Inquiry(peers.generation), now)
-            elif peers.is_contact_connected(member):
-                self._repeat(member, attempt, peers, now)
-
-    def _repeat(self, member: MemberId, attempt: _Attempt, peers: Peers, now: float) -> None:
-        attempt.connected_at = min(attempt.connected_at, now)
-        if attempt.answered_at is None or now - attempt.answered_at >= REPEAT_S:
-            peers.send_as_joiner(member, Inquiry(peers.generation), now)
-        has_ticket = attempt.route is not None and attempt.route.credentials.entry_key is not None
-        if has_ticket and attempt.answered_at is None and now - attempt.connected_at >= OLDER_LIBRARY_S:
-            attempt.is_older = True
-            peers.send_as_joiner(member, self._older_inquiry, now)
+            elif peers.is_contact_connected(member) and (
+                attempt.answered_at is None or now - attempt.answered_at >= REPEAT_S
+            ):
+                peers.send_as_joiner(member, Inquiry(peers.generation), now)
 
 
 def _next_attempt(last: _Attempt, routes: Sequence[Route], backoff_max_s: float, now: float) -> _Attempt:

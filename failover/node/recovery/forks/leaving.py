@@ -42,7 +42,6 @@ def plan_rejoin(
     comparison: Comparison,
     contacts: Sequence[MemberInfo],
     *,
-    is_by_request: bool = True,
     attempts: int = 1,
 ) -> Rejoin:
     """Return the plan to join the generation `target`. `Rejoin` documents the other arguments."""
@@ -56,7 +55,7 @@ def plan_rejoin(
         has_play=comparison.has_play or not comparison.is_final,
         been=tuple(visited[:PAST_GENERATIONS_MAX]),
         contacts=tuple(contacts[:REJOIN_CONTACTS_MAX]),
-        is_by_request=is_by_request,
+        is_by_request=True,
         attempts=attempts,
     )
 

@@ -185,16 +185,15 @@ def test_the_code_selects_among_several_games_on_one_lan():
     assert all(other.uses == 1 for other in others)
 
 
-def test_no_reply_is_larger_than_its_request():
+@pytest.mark.parametrize(("application_id", "unused"), [("cards", LISTED), ("", MATCHED)])
+def test_no_reply_is_larger_than_its_request(application_id, unused):
     lan = CodeLan()
-    lan.giver(title="Ada", uses=2, application_id="cards")
+    lan.giver(title="Ada", uses=2, application_id=application_id)
     lan.seeker(8, code="0000-0000")
     lan.run(3)
     lan.seeker()
     lan.run(1)
-    lan.call(datagram(LIST, bytes(16), b""), Address("192.168.1.31", 6000))  # from an older client
-    lan.run(1)
-    lan.lister(application_id="cards")
+    lan.lister(application_id=application_id)
     lan.run(1)
     giver_address = Address("192.168.1.1", 4000)
     question = None
@@ -203,7 +202,7 @@ def test_no_reply_is_larger_than_its_request():
             assert len(data) <= len(question)
         else:
             question = data
-    assert {data[4] for data, _, _ in lan.log} == set(SIZES), "the test must cover every datagram type"
+    assert {data[4] for data, _, _ in lan.log} == set(SIZES) - {unused}, "the test must cover every datagram type"
 
 
 @pytest.mark.slow

@@ -17,6 +17,7 @@ from failover.net.lan.short_code_exchange import (
     SIZES,
     TITLE_SIZE_MAX,
     datagram,
+    list_nonce,
     listing,
     split_listing_untrusted,
 )
@@ -97,7 +98,7 @@ def test_a_used_up_or_expired_code_is_not_listed():
     assert [game.title for game in first.games] == ["old"]
     told = len(answers(lan))
     for giver in (used, old):  # the servers are finished but not closed yet
-        giver.datagram_received(datagram(LIST, bytes(16), b""), STRANGER, lan.now + 30)
+        giver.datagram_received(datagram(LIST, list_nonce(bytes, ""), b""), STRANGER, lan.now + 30)
         assert giver.counters["code: code is used up"] >= 1
     assert len(answers(lan)) == told
 
@@ -139,7 +140,7 @@ def test_list_queries_are_rate_limited_without_affecting_joiners():
     lan = CodeLan()
     giver = lan.giver(title="Ada")
     for number in range(2_000):  # in two seconds
-        giver.datagram_received(datagram(LIST, number.to_bytes(16, "big"), b""), STRANGER, lan.now)
+        giver.datagram_received(datagram(LIST, list_nonce(number.to_bytes, ""), b""), STRANGER, lan.now)
         lan.now += 0.001
     allowed = short_code_server.LISTED_BURST + 2 * short_code_server.LISTED_RATE
     assert allowed - 1 <= len(answers(lan)) <= allowed + 1
@@ -158,7 +159,7 @@ def test_replies_have_a_fixed_size_no_larger_than_the_query():
 def test_datagrams_of_wrong_sizes_and_any_bytes_are_dropped_unanswered():
     lan = CodeLan()
     giver, lister = lan.giver(title="Ada"), lan.lister()
-    asked, told = datagram(LIST, bytes(16), b""), answer(lister)
+    asked, told = datagram(LIST, list_nonce(bytes, ""), b""), answer(lister)
     dice, before = random.Random(1), len(lan.log)
     for data in (asked, told):
         for size in range(len(data)):
@@ -272,7 +273,6 @@ def mixed_lan() -> CodeLan:
     ("query", "titles"),
     [
         ({"application_id": "cards"}, ["cards"]),
-        ({"application_id": "cards", "include_legacy": True}, ["cards", "older"]),
         ({"application_id": "go"}, []),
         ({}, ["no id", "older"]),
     ],
@@ -282,11 +282,3 @@ def test_a_search_finds_only_the_requested_application(query, titles):
     lister = lan.lister(**query)
     lan.run(1)
     assert [game.title for game in lister.games] == titles
-
-
-def test_an_older_client_still_finds_every_game():
-    lan = mixed_lan()
-    lan.call(datagram(LIST, random.Random(1).randbytes(16), b""), Address("192.168.1.31", 6000))
-    lan.run(1)
-    titles = {split_listing_untrusted(data[24:130])[1] for data in answers(lan)}
-    assert titles == {"cards", "chess", "no id", "older"}

@@ -70,14 +70,12 @@ class CodeLan:
         self.ends[address] = seeker
         return seeker
 
-    def lister(
-        self, number: int = 30, *, within_s: float = 1.0, application_id: str = "", include_legacy: bool = False
-    ) -> CodeLister:
+    def lister(self, number: int = 30, *, within_s: float = 1.0, application_id: str = "") -> CodeLister:
         """Add a client that searches for listed games."""
         address = Address(f"192.168.1.{number}", 6000)
         lister = CodeLister(
             within_s=within_s, now=self.now, call=lambda data: self.call(data, address),
-            application_id=application_id, include_legacy=include_legacy,
+            application_id=application_id,
             entropy=random.Random(f"lister {number} {self.random.random()}").randbytes,
         )  # fmt: skip
         self.ends[address] = lister

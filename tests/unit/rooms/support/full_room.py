@@ -1,4 +1,4 @@
-"""A room in which every field that failover 0.3.0 lacks has a value."""
+"""A room in which the rarely used fields have values."""
 
 from dataclasses import replace
 
