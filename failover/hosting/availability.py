@@ -149,10 +149,14 @@ def unable_computers(link: ServerLink) -> dict[MemberId, str]:
     }
 
 
-def _others_with(link: ServerLink, abilities: tuple[Ability, ...]) -> set[bytes]:
-    """Return the other connected players that have published one of these abilities."""
+def connected_players(link: ServerLink) -> set[MemberId]:
+    """Return the other players who are connected."""
     connected = {each.id for each in link.member.members if each.is_connected and not each.is_witness}
-    return {each for each in connected - {link.member.id} if link.status_of(each).ability in abilities}
+    return connected - {link.member.id}
+
+
+def _others_with(link: ServerLink, abilities: tuple[Ability, ...]) -> set[bytes]:
+    return {each for each in connected_players(link) if link.status_of(each).ability in abilities}
 
 
 async def _hand_over(link: ServerLink, candidates: set[bytes]) -> bool:

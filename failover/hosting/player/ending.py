@@ -1,93 +1,132 @@
-"""Winds a game down on one computer, once its copy holds the end that `ServerHost.end` has committed.
+"""The end of a game on one computer, as a state machine that does no I/O.
 
-1. For `LAST_MESSAGES_S`, the server runs on, so that it can answer the last move.
-2. The host ends each connection after the data so far.
-3. A client that closes its side has read everything. Its player then gets the text, and publishes `Ability.ENDED`.
-4. The member runs until the program closes the game, and so passes the end on to players who have missed it.
+The end begins once this computer's copy holds the text that `ServerHost.end` has committed. The time since then
+decides the server's `Stage`. Every wait is bounded, because a client may never read, and the host may fail:
 
-Every wait is bounded, because a client may never read, and the host may fail at any step.
+    RUNNING --> LAST_MESSAGES --> DRAINING --> EXPIRED
+
+The player's `EndPhase` also depends on `EndFacts`, so the supervisor may call `advance` at any time:
+
+    PLAYING --> RECEIVING --+-- the player was playing -----------------------> FINAL
+                            +-- the copy was reopened --> SEARCHING <--> OFFERING <--> FINAL
+
+The last three phases show the text, and publish `Ability.ENDED`. A reopened copy moves freely between them,
+because an ended copy must not lock its player out of the other side of a split. Giving up the copy leads back to
+PLAYING. A poll in FINAL returns `RoomClosed`, after which the program keeps the text, whatever happens here. The
+member runs until the program closes the game, and so passes the end on to players who have missed it.
 """
 
-from failover import MemberId
-from failover.hosting.availability import STEP_S
-from failover.hosting.carrier.client_end import ClientEnd
-from failover.hosting.carrier.tunnel import RemoteTunnel
-from failover.hosting.player.server import Server
-from failover.node.member_internals import MemberInternals
-from failover.rooms.own_server import Ability, ServerLink
+import enum
+from collections.abc import Callable, Set
+from dataclasses import dataclass
 
-LAST_MESSAGES_S = 1.0 + STEP_S
-"""The first step can come at once."""
+LAST_MESSAGES_S = 1.25
+"""The server is promised one second, and the first step, of a quarter of a second, can come at once."""
 LAGGING_S = 5.0
 """How long a client's last data may take after that, and how long closing waits for the other players."""
-SILENT_S = 2.0
-"""A tunnel that works has traffic once a second."""
 REOPENED_S = 3.0
 """How long a copy in which the player has not just played looks for the others, before the game is closed."""
 
 
+class Stage(enum.Enum):
+    """What the server may still do."""
+
+    RUNNING = enum.auto()
+    LAST_MESSAGES = enum.auto()
+    """It runs on, so that it can answer the last move."""
+    DRAINING = enum.auto()
+    """The host ends each connection after the data so far. A client that closes its side has read everything."""
+    EXPIRED = enum.auto()
+
+
+class EndPhase(enum.Enum):
+    """What the player sees."""
+
+    PLAYING = enum.auto()
+    RECEIVING = enum.auto()
+    """The text waits for the server's last data."""
+    SEARCHING = enum.auto()
+    """Another copy of the game may still be running."""
+    OFFERING = enum.auto()
+    """The player is being asked to keep this copy, or to join that one."""
+    FINAL = enum.auto()
+
+
+@dataclass(frozen=True, kw_only=True)
+class EndFacts:
+    """What the supervisor observes at one moment."""
+
+    text: str
+    """The committed text, or "" if there is none, or if the player has given up this copy."""
+    has_tunnel: bool
+    is_client_reading: bool
+    """Whether the client has a connection on which more data can arrive."""
+    is_rejoin_offered: bool
+    is_resolving_code: bool
+
+
 class Ending:
-    """Outlives a member that is reopened. Any thread may read the public attributes."""
+    """Outlives a member that is reopened. Any thread may read `phase` and `text`, which change separately."""
 
     def __init__(self) -> None:
+        self.phase = EndPhase.PLAYING
         self.text = ""
         """The script's text, once the player should see it."""
-        self.may_rejoin = False
-        """Whether the player is being asked to keep this copy, or to join another one that is still running."""
-        self.is_final = False
-        """Whether the program should learn that the game is closed."""
         self._ended_s = 0.0
         self._was_playing = False
-        self._awaited: set[MemberId] = set()
+        self._awaited: set[bytes] = set()
         """The other players who have been connected since the end."""
-        self._informed: set[MemberId] = set()
+        self._informed: set[bytes] = set()
 
-    def step(self, link: ServerLink, server: Server | None) -> None:
-        """Advance the timers. Counting steps excludes a freeze."""
-        if not link.ending:
-            self._ended_s = 0.0
-            return
-        self._ended_s += STEP_S
-        if server is not None and self._ended_s >= LAST_MESSAGES_S:
-            server.end_connections()
-        self._awaited |= {each.id for each in link.member.members if each.is_connected and not each.is_witness}
-        self._informed |= {each for each in self._awaited if link.status_of(each).ability is Ability.ENDED}
-
-    def update(self, link: ServerLink, client: ClientEnd) -> None:
-        """Recompute the public attributes."""
-        before = self.text, self.may_rejoin, self.is_final
-        if not link.ending or link.is_rejoining:
-            self.text = ""
-            self._was_playing = client.tunnel is not None and not client.tunnel.is_closed
-        elif not self._is_receiving(link, client):
-            client.turn_away()
-            self.text = link.ending
-        # An ended copy must not lock its player out of the other side of a split.
-        is_reopened = bool(self.text) and not self._was_playing
-        self.may_rejoin = is_reopened and link.is_rejoin_offered
-        is_searching = is_reopened and (self._ended_s < REOPENED_S or link.is_resolving_code)
-        self.is_final = bool(self.text) and not self.may_rejoin and not is_searching
-        if (self.text, self.may_rejoin, self.is_final) != before:
-            link.notify()
-
-    def has_finished(self, server: Server) -> bool:
-        """Return whether a server has no more use."""
-        if self._ended_s >= LAST_MESSAGES_S + LAGGING_S:
-            return True
-        return self._ended_s >= LAST_MESSAGES_S and not (server.end and server.end.tunnels)
-
-    def has_lagging_players(self, link: ServerLink) -> bool:
-        """Return whether another player may still need this member, for the end or for the host's majority."""
-        gone = {each.id for each in link.member.members if not each.is_connected}
-        # Those whom continuing alone has left behind are not members, but are about to rejoin.
-        return not self._ended_s or bool(self._awaited - self._informed - gone - {link.member.id})
-
-    def _is_receiving(self, link: ServerLink, client: ClientEnd) -> bool:
-        tunnel = client.tunnel
-        if tunnel is None or tunnel.is_closed or self._ended_s >= LAST_MESSAGES_S + LAGGING_S:
-            return False
+    @property
+    def stage(self) -> Stage:
+        """The server's stage."""
+        if not self._ended_s:
+            return Stage.RUNNING
         if self._ended_s < LAST_MESSAGES_S:
-            return True
-        is_silent = isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= SILENT_S
-        has_lost_host = is_silent and MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
-        return bool(tunnel.pipes) and not has_lost_host
+            return Stage.LAST_MESSAGES
+        return Stage.DRAINING if self._ended_s < LAST_MESSAGES_S + LAGGING_S else Stage.EXPIRED
+
+    def step(self, step_s: float, *, has_ended: bool) -> None:
+        """Advance the stage. Counting steps excludes a freeze."""
+        self._ended_s = self._ended_s + step_s if has_ended else 0.0
+
+    def advance(self, facts: EndFacts) -> bool:
+        """Enter the phase that the facts call for. Return whether anything has changed."""
+        before = self.phase, self.text
+        phase = self._next_phase(facts)
+        if phase is EndPhase.PLAYING:
+            self._was_playing = facts.has_tunnel
+        self.text = "" if phase in (EndPhase.PLAYING, EndPhase.RECEIVING) else facts.text
+        self.phase = phase
+        return (self.phase, self.text) != before
+
+    def has_server_finished(self, *, has_tunnels: bool) -> bool:
+        """Return whether a server has no more use."""
+        return self.stage is Stage.EXPIRED or (self.stage is Stage.DRAINING and not has_tunnels)
+
+    def record_players(self, connected: Set[bytes], has_text: Callable[[bytes], bool]) -> None:
+        """After the end, record the other players who are connected, and which of them have seen it."""
+        self._awaited |= connected
+        self._informed.update(filter(has_text, self._awaited))
+
+    def has_lagging_players(self, disconnected: Set[bytes]) -> bool:
+        """Return whether another player may still need this member, for the end or for the host's majority."""
+        # Those whom continuing alone has left behind are not members, but are about to rejoin.
+        return self.stage is Stage.RUNNING or bool(self._awaited - self._informed - disconnected)
+
+    def _next_phase(self, facts: EndFacts) -> EndPhase:
+        if not facts.text:
+            return EndPhase.PLAYING
+        if self.phase in (EndPhase.PLAYING, EndPhase.RECEIVING) and facts.has_tunnel:
+            if self.stage in (Stage.RUNNING, Stage.LAST_MESSAGES):
+                return EndPhase.RECEIVING
+            if self.stage is Stage.DRAINING and facts.is_client_reading:
+                return EndPhase.RECEIVING
+        if self._was_playing:
+            return EndPhase.FINAL
+        if facts.is_rejoin_offered:
+            return EndPhase.OFFERING
+        if self._ended_s < REOPENED_S or facts.is_resolving_code:
+            return EndPhase.SEARCHING
+        return EndPhase.FINAL

@@ -8,6 +8,7 @@ from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
+from failover.hosting.player.ending import EndPhase
 from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.world import Keeper
@@ -48,7 +49,7 @@ class ScriptHosting(Hosting):
         if not text:
             offer = self._launched.offer if self._launched else None
             return prompt if prompt is not None and prompt.is_urgent else offer or prompt
-        if prompt is not None and self._supervisor.ending.may_rejoin and not self.is_closed:
+        if prompt is not None and self._supervisor.ending.phase is EndPhase.OFFERING and not self.is_closed:
             return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
         return Prompt(text, (), seconds_left=None, is_urgent=True)
 
@@ -94,7 +95,7 @@ class ScriptHosting(Hosting):
         ending = self._supervisor.ending
         if self._final_text:
             return []
-        if ending.is_final and not self._room.is_closed and (text := ending.text):
+        if ending.phase is EndPhase.FINAL and not self._room.is_closed and (text := ending.text):
             self._final_text = text
             return [*events, RoomClosed(text)]
         return events

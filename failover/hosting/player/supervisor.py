@@ -10,7 +10,7 @@ import trio
 import failover
 from failover import Epoch, MalformedBytes, MemberId, Unreliable
 from failover.encoding.displayed_text import displayed_title
-from failover.hosting.availability import STEP_S, host_problem, unable_computers
+from failover.hosting.availability import STEP_S, connected_players, host_problem, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
@@ -22,7 +22,7 @@ from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
 from failover.hosting.player.advice import Advice
 from failover.hosting.player.dialer import Dialer
-from failover.hosting.player.ending import LAGGING_S, SILENT_S, Ending
+from failover.hosting.player.ending import LAGGING_S, EndFacts, Ending, Stage
 from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.player.readiness import Readiness
@@ -41,6 +41,8 @@ log = player_logger()
 
 WAIT_S = 3.0
 """After this long without a server, the client's connections are closed, so that it can show the prompt."""
+SILENT_S = 2.0
+"""A tunnel that works has traffic once a second."""
 OPENING_TIMEOUT_S = 30.0
 NOTICE_S = 5.0
 """For how long the players see why the previous server failed, once the next one is running."""
@@ -190,12 +192,42 @@ class Supervisor(OwnServer):
         self._client.turn_away()
         await self._role.finish()
 
+    # --- the end of the game ---
+
+    def _step_ending(self) -> None:
+        link = self._role.link
+        self.ending.step(STEP_S, has_ended=bool(link.ending))
+        if self._server is not None and self.ending.stage in (Stage.DRAINING, Stage.EXPIRED):
+            self._server.end_connections()
+        if link.ending:
+            others = connected_players(link)
+            self.ending.record_players(others, lambda each: link.status_of(each).ability is Ability.ENDED)
+
+    def _advance_ending(self) -> None:
+        link = self._role.link
+        tunnel = self._client.tunnel
+        has_lost_host = False
+        if isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= SILENT_S:
+            has_lost_host = MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
+        facts = EndFacts(
+            text="" if link.is_rejoining else link.ending,
+            has_tunnel=tunnel is not None and not tunnel.is_closed,
+            is_client_reading=tunnel is not None and bool(tunnel.pipes) and not has_lost_host,
+            is_rejoin_offered=link.is_rejoin_offered,
+            is_resolving_code=link.is_resolving_code,
+        )
+        if self.ending.advance(facts):
+            link.notify()
+        if self.ending.text:
+            self._client.turn_away()
+
     def _is_winding_down(self) -> bool:
         link = self._role.link
         if self._dialer is None or not link.ending:
             return self._server is not None and bool(self._server.ending)
         self._client.turn_away()
-        return self._server is not None or self.ending.has_lagging_players(link)
+        disconnected = {each.id for each in link.member.members if not each.is_connected}
+        return self._server is not None or self.ending.has_lagging_players(disconnected)
 
     # --- the phases ---
 
@@ -207,12 +239,14 @@ class Supervisor(OwnServer):
         return period.epoch
 
     def _observe(self) -> Facts:
-        has_finished = self._server is not None and self.ending.has_finished(self._server)
+        end = self._server.end if self._server else None
+        has_tunnels = end is not None and bool(end.tunnels)
+        has_finished = self._server is not None and self.ending.has_server_finished(has_tunnels=has_tunnels)
         return Facts(
             epoch=self._epoch,
             named_id=b"" if self._dialer is None else self._role.link.server_id,
             is_attached=self._life.phase is Phase.LAUNCHING and self._process.attached is not None,
-            is_listening=self._server is not None and self._server.end is not None,
+            is_listening=end is not None,
             is_suspended=self._dialer is None or self._dialer.is_suspended or has_finished,
             is_closing=self._role.is_closing or (self._dialer is not None and bool(self._role.link.ending)),
         )
@@ -379,7 +413,7 @@ class Supervisor(OwnServer):
                 dialer.is_suspended = paused_s >= WAIT_S
             self._advance()
             self._check_script(is_paused=is_paused)
-            self.ending.step(self._role.link, self._server)
+            self._step_ending()
             self._advance()
             dialer.step(STEP_S)
             if dialer.is_suspended or dialer.waiting_s >= WAIT_S:
@@ -421,7 +455,7 @@ class Supervisor(OwnServer):
         destination = self._role.destination
         problem = None
         notice = ""
-        self.ending.update(link, self._client)
+        self._advance_ending()
         self.unable = unable_computers(link)
         if link.is_paused or self.ending.text:
             self._settle()

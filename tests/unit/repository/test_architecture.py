@@ -101,7 +101,7 @@ WORLDS_INTERFACE = [
     f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
-WITHOUT_IO = {"failover/hosting/player/phases.py"}
+WITHOUT_IO = {"failover/hosting/player/phases.py", "failover/hosting/player/ending.py"}
 ROOMS_FOR_HOSTING = {
     *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
     "failover.rooms.rules.type_codecs.TYPE_CODECS",
