@@ -10,6 +10,7 @@ you can draw screens of your own. Each module imports only those listed above it
     overlay_model.py    what an overlay shows
     transcript.py       which lines a terminal prints
     shared_input.py     reads the standard input only while no child process needs it
+    console.py          prints those lines, and reads the keyboard and its commands
     terminal.py         the front end for a terminal
     theme.py            colors and fonts
     layout.py           arranges boxes, text and buttons on cards

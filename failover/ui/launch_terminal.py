@@ -9,13 +9,14 @@ from failover import UsageError
 from failover.hosting import Hosting
 from failover.hosting.client.runner import LaunchedClient, Permission, has_plain_input
 from failover.rooms import is_tryout
+from failover.ui.console import Console, keyboard, write
 from failover.ui.shared_input import SharedInput
-from failover.ui.terminal import Overlay, _keyboard, _write, start_screen
+from failover.ui.terminal import start_screen
 
 NO_SCREENS = "This game cannot show its screens. Start it in a terminal, or install pygame-ce for a window."
 
 
-class _SharedOverlay(Overlay):
+class _SharedConsole(Console):
     """Holds back what the player must read until the client has ended, because it may hide the text."""
 
     def __init__(self, hosting: Hosting) -> None:
@@ -27,28 +28,28 @@ class _SharedOverlay(Overlay):
     @property
     def is_asking(self) -> bool:
         """Whether the player has to choose. A prompt that does not last is never printed, and does not count."""
-        prompt = self._transcript.prompt
+        prompt = self.transcript.prompt
         return prompt is not None and prompt.is_urgent and bool(prompt.choices)
 
     def set_covered(self, is_covered: bool) -> None:
         """Record whether the client is running, and print what need no longer wait."""
-        with self._lock:
+        with self.lock:
             self._is_covered = is_covered
             while self._held and not self._must_hold():
-                _write(self._held.pop(0))
+                write(self._held.pop(0))
 
     def _must_hold(self) -> bool:
         return self._is_covered and (self.is_asking or self._hosting.has_ended or self._hosting.is_closed)
 
-    def _print(self, text: str) -> None:
+    def show(self, text: str) -> None:
         if self._must_hold() and self._hosting.has_ended:
-            _write(text)  # the client stays open
+            write(text)  # the client stays open
             if sys.stdout is not None and sys.stdout.isatty():
                 self._held.append(text)
         elif self._must_hold() or self._held:
             self._held.append(text)
         else:
-            _write(text)
+            write(text)
 
 
 class TerminalScreens:
@@ -61,13 +62,13 @@ class TerminalScreens:
             raise UsageError(NO_SCREENS)
         self._title = title
         self._hosting: Hosting
-        self._overlay: _SharedOverlay
+        self._console: _SharedConsole
         self._is_interactive = sys.stdin.isatty()
         self._is_inviting = False
         """Whether the client is held back, because it might clear the code off the screen."""
         if has_program and has_plain_input():
             with suppress(OSError):  # the stream has no descriptor
-                _keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
+                keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
 
     def start_screen(self, game: str, **options: Any) -> Hosting:
         """See `Screens`."""
@@ -77,46 +78,46 @@ class TerminalScreens:
         """See `Screens`."""
         self._set_reading(False)
         self._hosting = hosting
-        self._overlay = _SharedOverlay(hosting)
+        self._console = _SharedConsole(hosting)
         if url:
-            _write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
+            write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
         elif len(hosting.computers) == 1 and not is_tryout():
-            state = self._overlay._model.state(with_players=False)
+            state = self._console.model.state(with_players=False)
             if state.code and not state.needs_ticket:  # `/ticket` cannot be typed later
-                _write(f"If the code fails on this network, try this ticket: {hosting.ticket}")
-            self._is_inviting = self._is_interactive and _keyboard.shared is not None
+                write(f"If the code fails on this network, try this ticket: {hosting.ticket}")
+            self._is_inviting = self._is_interactive and keyboard.shared is not None
         if self._is_inviting:
-            _write("The game opens when another player has joined, or when you press Enter.")
+            write("The game opens when another player has joined, or when you press Enter.")
 
     def update(self, client: LaunchedClient | None) -> bool:
         """See `Screens`."""
         is_running = client is not None and client.is_running
-        self._overlay.set_covered(is_running)
-        is_asking = self._overlay.is_asking
+        self._console.set_covered(is_running)
+        is_asking = self._console.is_asking
         if self._is_inviting:
-            self._is_inviting = len(self._hosting.computers) <= 1 and not self._overlay.lines()
+            self._is_inviting = len(self._hosting.computers) <= 1 and not self._console.take_lines()
         is_asking |= self._is_inviting
         if client is not None:
             if not is_asking:
                 self._set_reading(False)
             client.permit(Permission.NOTHING if is_asking else Permission.RUN)
             self._set_reading(is_asking and not is_running)
-        if self._overlay._has_input_ended and (self._is_interactive or (client and client.offer)):
+        if self._console.has_input_ended and (self._is_interactive or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:
             return True
         if sys.platform == "win32" and self._is_interactive:  # a double-clicked game's console closes with it
             self._set_reading(True)
             with suppress(EOFError):
-                _keyboard.ask("Press Enter to quit.")
+                keyboard.ask("Press Enter to quit.")
         return False
 
     def close(self) -> None:
         """See `Screens`."""
         self._set_reading(False)
-        if hasattr(self, "_overlay"):  # unless the start screen was closed
-            self._overlay.set_covered(False)
+        if hasattr(self, "_console"):  # unless the start screen was closed
+            self._console.set_covered(False)
 
     def _set_reading(self, is_reading: bool) -> None:
-        if _keyboard.shared is not None:
-            _keyboard.shared.set_reading(is_reading)
+        if keyboard.shared is not None:
+            keyboard.shared.set_reading(is_reading)

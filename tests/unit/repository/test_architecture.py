@@ -101,6 +101,13 @@ WORLDS_INTERFACE = [
     f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
+PRIVATE_FOR_UI = {"_room", "_divert_printing", "_replace"}
+"""The room beneath a `Hosting`, its hook, and a public method of named tuples."""
+PRIVATE_OUTSIDE_THE_LIBRARY = {
+    "failover/ui/pyglet.py": ("_get_root", "_hwnd", "_user32", "_x_display"),
+    "failover/ui/pyglet_keyboard.py": ("_display", "_event_text_symbol", "_key_names", "_view", "_x_ic"),
+    "failover/ui/shared_input.py": ("_winapi",),
+}
 WITHOUT_IO = {"failover/hosting/player/phases.py", "failover/hosting/player/ending.py"}
 ROOMS_FOR_HOSTING = {
     *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
@@ -146,6 +153,7 @@ KNOW_THE_WORLD = {
         "hosting/server/listeners",
         "hosting/children/reaper",
         "hosting/server/reports",
+        "ui/console",
         "ui/launcher",
         "ui/launching",
         "ui/launch_window",
@@ -237,6 +245,27 @@ def hosting_breaks(tree: ast.AST) -> Iterator[str]:
                     yield f"hosting uses the room's private attribute {name}"
 
 
+def defined_names(tree: ast.AST) -> Iterator[str]:
+    for node in walk(tree):
+        match node:
+            case ast.Attribute(value=ast.Name(id="self"), attr=name, ctx=ast.Store()):
+                yield name
+            case ast.FunctionDef(name=name) | ast.AsyncFunctionDef(name=name) | ast.Name(id=name, ctx=ast.Store()):
+                yield name
+
+
+def ui_breaks(tree: ast.AST, path: str) -> Iterator[str]:
+    """Yield each private name that a module uses but does not define. Only the views may inherit some."""
+    used = {name.rpartition(".")[2] for name in imported(tree)}
+    used |= {node.attr for node in walk(tree) if isinstance(node, ast.Attribute)}
+    allowed = {*defined_names(tree), *PRIVATE_FOR_UI, *PRIVATE_OUTSIDE_THE_LIBRARY.get(path, ())}
+    if path.endswith("_view.py"):
+        allowed.update(defined_names(parse((ROOT / "failover/ui/screen.py").read_text(encoding="utf-8"))))
+    for name in sorted(used - allowed):
+        if name.startswith("_") and not name.endswith("__"):
+            yield f"{name} is private to another module"
+
+
 def http_server_breaks(tree: ast.AST) -> Iterator[str]:
     for name in imported(tree):
         if within(name, *ONLY_FOR_THE_MEMBER_API):
@@ -282,6 +311,8 @@ def breaks(path: str, source: str) -> list[str]:
             found += io_breaks(tree)
         if parts[1] == "hosting":
             found += hosting_breaks(tree)
+        if parts[1] == "ui":
+            found += ui_breaks(tree, path)
         if parts[1] == "http" and parts[2] != "member_api":
             found += http_server_breaks(tree)
     else:
@@ -365,6 +396,9 @@ def test_every_public_name_is_documented():
         ("failover/rooms/room.py", "from failover.machines.coding import DEPTH_MAX"),
         ("failover/monitor/page.py", "import pyglet"),
         ("failover/ui/layout.py", "import pyglet"),
+        ("failover/ui/launch_terminal.py", "from failover.ui.terminal import _ask_for_name"),
+        ("failover/ui/launch_terminal.py", "overlay._console.show('')"),
+        ("failover/ui/launch_window.py", "class Mine(Overlay):\n    def draw(self):\n        self._view.draw()"),
         ("failover/ui/launcher.py", "from failover.rooms.saved import all_rooms"),
         ("failover/machines/queue.py", "from failover.state.replica import Replica"),
         ("failover/machines/queue.py", "import failover.net.peers"),

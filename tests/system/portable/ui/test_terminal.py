@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from failover import ListedGame
-from failover.ui import terminal
+from failover.ui import console, terminal
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 from tests.system.support.program import Program
@@ -123,7 +123,7 @@ def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeyp
         __module__ = "idlelib.run"
 
     monkeypatch.setattr(sys, "stdin", StdInputFile("Ada\n"))
-    keyboard = terminal._Keyboard()
+    keyboard = console.Keyboard()
     keyboard.send_lines_to(pytest.fail)
     assert "run the game in a terminal" in capsys.readouterr().out
     assert keyboard.ask("Your name: ") == "Ada"
@@ -132,10 +132,10 @@ def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeyp
 def test_ctrl_c_goes_back_although_windows_also_ends_the_read(monkeypatch):
     reads = iter(["", "1\n"])
     monkeypatch.setattr(sys, "stdin", Mock(readline=lambda: next(reads), isatty=lambda: False))
-    monkeypatch.setattr(terminal, "INTERRUPTED_READ_S", DEADLINE_S)
-    monkeypatch.setattr(terminal, "_keyboard", terminal._Keyboard())
-    terminal._keyboard.send_lines_to(lambda line: None)
-    monkeypatch.setattr(terminal._keyboard, "ask", Mock(return_value=""))
+    monkeypatch.setattr(console, "INTERRUPTED_READ_S", DEADLINE_S)
+    monkeypatch.setattr(terminal, "keyboard", console.Keyboard())
+    terminal.keyboard.send_lines_to(lambda line: None)
+    monkeypatch.setattr(terminal.keyboard, "ask", Mock(return_value=""))
     model = Mock(saved=[], is_listed=False, listed=None, poll=Mock(side_effect=KeyboardInterrupt))
     assert terminal._ask_for_game(model) is None
-    assert terminal._Keyboard.ask(terminal._keyboard, "Enter a code: ") == "1"
+    assert console.Keyboard.ask(terminal.keyboard, "Enter a code: ") == "1"
