@@ -79,7 +79,6 @@ class Hosting:
         self._unread: deque[HostingEvent] = deque()
         self._listeners: tuple[tuple[_Listener, bool], ...] = ()
         """Each function, and whether it receives the warnings."""
-        self._is_prompt_used = False
         self._logged: set[HostUnavailable] = set()
         self._save_errors: set[str] = set()
         self._lease_lost_at = math.inf
@@ -124,6 +123,7 @@ class Hosting:
 
         Args:
             warnings: Pass False if you draw `prompt`, to leave out the `MoveRejected` events that only repeat it.
+                `HostUnavailable` is then no longer logged either.
         """
         self._listeners += ((listener, warnings),)
 
@@ -256,7 +256,6 @@ class Hosting:
         the previous server has failed, that a computer cannot take over, or that the connection is too slow for
         the game. Once `has_ended` is true, it has the text of `ServerHost.end`.
         """
-        self._is_prompt_used = True
         if self._room.is_closed:
             return self._room.prompt
         if self._is_closed:  # under trio, the room closes a moment later
@@ -413,7 +412,8 @@ class Hosting:
             events.append(destination.event)
         if problem is not None and problem != self._problem:
             events.append(problem)
-            if not self._is_prompt_used and problem not in self._logged:
+            has_overlay = not all(wants_warnings for _, wants_warnings in self._listeners)
+            if not has_overlay and problem not in self._logged:
                 self._logged.add(problem)
                 log.warning("%s", problem)
         self._problem = problem

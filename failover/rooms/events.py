@@ -219,7 +219,8 @@ class Paused:
     """No move can be confirmed, usually because players are missing. Moves and timers wait for `Resumed`.
 
     With two players, this follows a power cut, a freeze or a lost connection, but normally not a crash of the game
-    (see `Room.survives_crash`). `Room.prompt` has the player's choices.
+    (see `Room.survives_crash`). `Room.prompt` has the player's choices. A new offer to continue alone repeats
+    this event.
     """
 
     missing: tuple[str, ...]

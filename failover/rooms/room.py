@@ -283,12 +283,10 @@ class Room[View, Lobby = Any, Live = Any]:
         is always current. Once the room is closed, it is None if this program closed it. Otherwise, as after a
         kick, it has the reason and no choices.
         """
-        connectivity = self._link.connectivity
-        connectivity.on_prompt_read()
         if self.is_closed:
             closed = self._link.notifier.closed_from_outside
             return None if closed is None else Prompt(str(closed), (), seconds_left=None, is_urgent=True)
-        status = self._interruption if self._link.notifier.polls else connectivity.status
+        status = self._interruption if self._link.notifier.polls else self._link.connectivity.status
         return self._prompt_for(status)
 
     @property

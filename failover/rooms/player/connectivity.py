@@ -69,7 +69,6 @@ class Connectivity:
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
         self.return_ticket = ""
         """See `Prompt.ticket`."""
-        self._is_prompt_used = False
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
         self._has_chosen_rejoin = False
@@ -127,10 +126,6 @@ class Connectivity:
             if self.ending and self.status.is_quorum_lost:
                 with suppress(failover.FailoverError):
                     await continue_together(member)
-
-    def on_prompt_read(self) -> None:
-        """From now on, wake the program whenever its prompt changes. Any thread may call this."""
-        self._is_prompt_used = True
 
     def on_opened(self, member: Member[RoomView]) -> None:
         """Handle a newly opened member, before any of its events."""
@@ -281,12 +276,12 @@ class Connectivity:
         split_before = self._split_event()
         before = self.status
         self.status = status
-        if self._is_prompt_used and (status.text, status.offers) != (before.text, before.offers):
+        if (status.text, status.offers) != (before.text, before.offers):
             self._notifier.notify()
         if status.is_paused:
             # A terminal prints the prompt only after an event.
             has_new_offer = status.offers.get("alone") not in (None, before.offers.get("alone"))
-            self._pause(status.outage, must_repeat=has_new_offer and self._is_prompt_used)
+            self._pause(status.outage, must_repeat=has_new_offer)
         elif self.paused:
             self.paused = None
             self._announce_pause(Resumed())

@@ -17,11 +17,13 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
     """Pass the announcements that the program does not read to `output`, until the room is closed."""
     polls = notifier.polls
     idle_s = 0.0  # counted in steps, because a program cannot poll while the whole process is frozen
+    printed = ""
     while not notifier.is_closed:
         with trio.move_on_after(POLL_S) as step:
             await notifier.announced.wait()
         if notifier.polls != polls:
             polls = notifier.polls
+            printed = ""
             idle_s = 0.0
         elif step.cancelled_caught:
             idle_s += POLL_S
@@ -31,7 +33,10 @@ async def print_unread(notifier: Notifier, output: Callable[[str], None]) -> Non
             screen(events)
         else:
             for event in events:
-                output(_with_advice(event))
+                text = _with_advice(event)
+                if text != printed or not isinstance(event, Paused):  # the text does not mention a new choice
+                    output(text)
+                printed = text
 
 
 def _with_advice(event: RoomEvent) -> str:

@@ -60,6 +60,19 @@ async def test_a_relayed_player_is_told_why_the_game_cannot_connect(arena, caplo
     await until(lambda: ben.hosting.host_address == ada.address.ip and ben.hosting.prompt is None, 120)
 
 
+@pytest.mark.parametrize("has_overlay", [False, True])
+@pytest.mark.parametrize("reads_prompt", [False, True])
+async def test_only_an_overlay_keeps_a_problem_out_of_the_log(arena, caplog, has_overlay, reads_prompt):
+    ada, ben, _ = await arena.gather(3)
+    if has_overlay:
+        ben.hosting.add_listener(lambda events: None, warnings=False)
+    if reads_prompt:
+        assert ben.hosting.prompt is None
+    arena.cut_path(ada, ben)
+    (event,) = await until(lambda: ben.seen(HostUnavailable))
+    assert caplog.text.count(str(event)) == (0 if has_overlay else 1)
+
+
 async def test_the_role_moves_from_a_program_that_stops_polling_to_one_that_polls(arena):
     ada, ben, cyn = await arena.gather(3)
     ada.is_polling = ben.is_polling = False

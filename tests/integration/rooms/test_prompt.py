@@ -1,6 +1,6 @@
 """`Room.prompt` shows each pause and split, and its choices do only what they showed."""
 
-from dataclasses import replace
+from dataclasses import astuple, replace
 
 import pytest
 import trio
@@ -11,6 +11,7 @@ from failover.node.recovery.interruption import REJOIN_LOSS
 from failover.node.recovery.pauses.countdown import Wait
 from failover.rooms import InvalidMove, MovesDiscarded, Paused
 from failover.rooms.player.connectivity import STALE_CHOICE
+from failover.rooms.player.printer import print_unread
 from tests.integration.rooms.support.phones import Parlor
 from tests.unit.rooms.support.games import Diary
 
@@ -144,6 +145,25 @@ async def test_a_loss_that_is_discovered_later_cancels_the_countdown_and_the_old
     assert "at least 2 confirmed updates" in choice.loss
     await choice.choose()
     assert ben.room.is_host
+
+
+@pytest.mark.parametrize("reads_prompt", [False, True])
+async def test_a_new_offer_repeats_the_event_but_not_the_printed_line(party, monkeypatch, reads_prompt):
+    ada, ben = await pair(party)
+    printed = []
+    party.nursery.start_soon(print_unread, ben.room._link.notifier, printed.append)
+    if reads_prompt:
+        assert ben.room.prompt is None
+    real_loss = Generations._loss
+    monkeypatch.setattr(Generations, "_loss", lambda *args: replace(real_loss(*args), own_requests=2))
+    ada.turn_wifi_off()
+    await trio.sleep(5)
+    before = list(printed)
+    monkeypatch.setattr(Generations, "_loss", lambda *args: replace(real_loss(*args), own_requests=3))
+    await trio.sleep(1)
+    assert printed == before != []
+    *_, first, repeated = ben.seen(Paused)
+    assert astuple(repeated) == astuple(first)
 
 
 async def test_a_full_disk_leaves_no_choice_until_its_computer_is_gone(party):
