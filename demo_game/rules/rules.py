@@ -18,7 +18,7 @@ from typing import Final
 
 from demo_game.rules import luck
 from demo_game.rules.coding import U8, U16
-from demo_game.rules.land import SIZES, STANDARD, Land, Size, grow
+from demo_game.rules.land import STANDARD, Land, Size, grow
 
 PLAYERS_MIN, PLAYERS_MAX = 2, 8
 DICE_MAX = 8
@@ -343,13 +343,6 @@ def ranking(position: Position) -> list[int]:
 
 # --- text notation ------------------------------------------------------------
 
-_POSITION = re.compile(
-    r"(?P<size>[a-z]+) (?P<seed>[0-9a-f]{64}) (?P<rounds>\d{1,2}) "
-    r"(?P<land>(?:[a-h][1-8])+) (?P<stock>\d{1,2}(?:,\d{1,2}){1,7}) "
-    r"(?P<turn>\d{1,5})\.(?P<attacks>\d{1,5}) (?P<round>\d{1,2}) (?P<seat>[a-h])"
-    r"(?: (?P<winner>[a-h]) (?P<reason>conquest|rounds|surrender))?"
-)
-
 
 def territory_name(territory: int) -> str:
     """Return a territory's display name: A1 to A8, then B1 to B8, and so on."""
@@ -383,35 +376,6 @@ def position_text(position: Position) -> str:
     end = f" {chr(97 + position.outcome.winner)} {position.outcome.reason}" if position.outcome else ""
     head = f"{position.size.name} {position.seed.hex()} {position.rounds}"
     return f"{head} {land} {stock} {where}{end}"
-
-
-def parse_position(text: str) -> Position:
-    """Parse a position in the notation of `position_text`. Raises ValueError if the text is invalid."""
-    match = _POSITION.fullmatch(text)
-    if match is None:
-        raise ValueError("the line is not a position in Hexhold notation")
-    land, stock = match["land"], bytes(map(int, match["stock"].split(",")))
-    size = next((s for s in SIZES if s.name == match["size"]), None)
-    if size is None or len(land) != 2 * size.territories:
-        raise ValueError("the map type is unknown or does not match the number of territories")
-    owners = bytes(ord(letter) - 97 for letter in land[::2])
-    winner = match["winner"]
-    position = Position(
-        seed=bytes.fromhex(match["seed"]),
-        size=size,
-        players=len(stock),
-        rounds=int(match["rounds"]),
-        owners=owners,
-        dice=bytes(map(int, land[1::2])),
-        stock=stock,
-        turn=int(match["turn"]),
-        round=int(match["round"]),
-        seat=ord(match["seat"]) - 97,
-        attacks=int(match["attacks"]),
-        outcome=Outcome(ord(winner) - 97, match["reason"]) if winner else None,
-    )
-    check(position)
-    return position
 
 
 def check(position: Position) -> None:

@@ -634,11 +634,6 @@ class Peers:
         peer = self._members.get(member)
         return peer.replay_filter.incarnation if peer else 0
 
-    def peer_name(self, member: MemberId) -> str:
-        """Return the name that a member or joiner reports, or "" if unknown. Use it only for display."""
-        peer = self._members.get(member) or self._responder.joiners.get(member)
-        return peer.name if peer else ""
-
     def links(self, now: float) -> dict[MemberId, LinkStatus]:
         """Return the network statistics for each other member."""
         return {member: link_status(peer, now) for member, peer in self._members.items()}

@@ -11,13 +11,14 @@ from typing import Any
 
 import pytest
 
-from failover.testing.checkers import NoProgress, OneVotePerTerm, Violation
+from failover.testing.checkers import NoProgress, Violation
 from failover.testing.simulation.trial import ClusterTrial
 from tests.simulation.support.core.plan import Plan
 from tests.simulation.support.core.rules import CoreRules
 from tests.simulation.support.core.trial import Trial
 from tests.simulation.support.forks import ForkTrial
 from tests.simulation.support.streams import trial as streams
+from tests.support.core_checkers import ElectedByQuorum
 
 Patch = pytest.MonkeyPatch
 Plant = Callable[[Patch], None]
@@ -87,7 +88,7 @@ def look_for(bug: Bug, *, by_effect: bool = False) -> Found:
         if by_effect:
             patch.setattr(CoreRules, "decides", lambda *_: None)
             patch.setattr(CoreRules, "sends", lambda *_: None)
-            patch.setattr(OneVotePerTerm, "is_elected", lambda *_: None)
+            patch.setattr(ElectedByQuorum, "is_elected", lambda *_: None)
         for number in range(bug.seeds_max):
             try:
                 bug.run((bug.first_seed + number) % bug.seeds_max)

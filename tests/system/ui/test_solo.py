@@ -8,6 +8,7 @@ from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.ui.support.games import attackable, my_turn
 from tests.system.ui.support.screen import HEIGHT, WIDTH, Screen, Window
+from tests.unit.demo_game.support.positions import parse_position
 
 
 def at_the_board(screen: Screen, *options: str) -> Window:
@@ -50,7 +51,7 @@ def attack_by_key(window: Window, target: int) -> bool:
     step = window.table["step"]
     window.keys("Return")
     table = window.see(lambda f: f["table"] if f["table"]["step"] > step else None, "the attack")
-    goes_on = any(attack.source == target for attack in rules.attacks(rules.parse_position(table["position"])))
+    goes_on = any(attack.source == target for attack in rules.attacks(parse_position(table["position"])))
     chosen = target if goes_on else -1
     window.see(lambda f: f["table"]["chosen"] == chosen and not f["table"]["pending"], f"{chosen} chosen")
     return goes_on

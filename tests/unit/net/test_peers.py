@@ -6,7 +6,7 @@ import pytest
 
 from failover.net.addresses import Address
 from failover.net.secrets import Secrets
-from tests.unit.net.support.memory_network import CODEC, SECRETS, Network, append, meet, notice, pair
+from tests.unit.net.support.memory_network import CODEC, SECRETS, Network, append, meet, notice, pair, peer_name
 
 
 def talk(network, alice, bob, seconds, every=0.1):
@@ -77,7 +77,7 @@ def test_each_side_learns_its_observed_address_and_the_peers_name():
     network = Network()
     alice, bob = pair(network)
     assert list(alice.peers._context.observed.values()) == [alice.address]
-    assert bob.peers.peer_name(alice.member) == "player 1"
+    assert peer_name(bob.peers, alice.member) == "player 1"
 
 
 @pytest.mark.parametrize("delay_s", [0.0001, 0.02, 0.3])
@@ -326,7 +326,7 @@ def test_two_runs_with_the_same_seed_are_identical():
 def test_a_long_name_is_truncated_at_a_character_boundary():
     network = Network()
     alice, bob = pair(network, name="é" * 10_000)
-    assert bob.peers.peer_name(alice.member) == "é" * 32
+    assert peer_name(bob.peers, alice.member) == "é" * 32
 
 
 def test_an_oversized_message_raises_value_error():

@@ -23,7 +23,6 @@ from failover.testing.checkers import (
     DurableOnQuorum,
     MonotonicIndexes,
     OneHistory,
-    OneHost,
     OneLeaderPerTerm,
     OneVotePerTerm,
     TwoHosts,
@@ -38,6 +37,7 @@ from tests.simulation.support.core.rule_checkers import (
     Sizes,
     check_durable_before_send,
 )
+from tests.support.core_checkers import ElectedByQuorum, OneHost
 
 A, B, C, D, E = (MemberId(bytes([letter])) for letter in b"abcde")
 THREE = Membership(voters=frozenset({A, B, C}))
@@ -112,7 +112,7 @@ class TestVotes:
             one.leads(A, Term(2))
 
     def test_a_leader_must_have_been_elected_by_a_quorum(self):
-        one = OneVotePerTerm()
+        one = ElectedByQuorum()
         one.on_send(B, A, VoteResponse(Term(2), Term(2), granted=True))
         one.leads(A, Term(2))
         one.is_elected(A, Term(2), THREE)

@@ -17,15 +17,13 @@ from failover.testing.checkers import (
     DurableOnQuorum,
     MonotonicIndexes,
     OneHistory,
-    OneHost,
     OneLeaderPerTerm,
-    OneVotePerTerm,
     Violation,
-    WitnessesNeverHost,
 )
 from failover.testing.simulation.simulated_disk import DurableState
 from failover.testing.simulation.virtual_time import Action, VirtualTime
 from tests.simulation.support.core.driver import Driver
+from tests.support.core_checkers import ElectedByQuorum, OneHost, WitnessesNeverHost
 
 TICK_SLACK_S = 1e-9
 """A tick runs this long after its deadline, so that rounding cannot make it early."""
@@ -115,7 +113,7 @@ class CoreWorld[P: Process](VirtualTime):
         self.members: dict[MemberId, P] = {}
         self.one_host, self.one_leader, self.one_history = OneHost(), OneLeaderPerTerm(), OneHistory()
         self.one_vote, self.only_forwards, self.held_by_quorum = (
-            OneVotePerTerm(),
+            ElectedByQuorum(),
             MonotonicIndexes(),
             DurableOnQuorum(),
         )

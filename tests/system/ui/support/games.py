@@ -12,6 +12,7 @@ from demo_game.table.agreement import BROADCAST_INTERVAL_S
 from demo_game.table.machine import DIGEST_EVERY
 from tests.support.waiting import wait_for
 from tests.system.ui.support.screen import Screen, Window
+from tests.unit.demo_game.support.positions import parse_position
 
 QUICK = ("--map", "small", "--turn", "0", "--anim", "off")
 
@@ -182,7 +183,7 @@ def my_turn(window: Window) -> int:
 def attackable(window: Window) -> tuple[int, int]:
     """Return the source and target of the attack with the largest dice advantage."""
     table = window.table
-    position = rules.parse_position(table["position"])
+    position = parse_position(table["position"])
     best = max(rules.attacks(position), key=lambda a: position.dice[a.source] - position.dice[a.target])
     return best.source, best.target
 
@@ -193,7 +194,7 @@ def play_once(window: Window) -> bool:
     table = facts["table"]
     if table["phase"] != "PLAY" or table["seat"] != table["place"] or facts["overlays"]:
         return False
-    position = rules.parse_position(table["position"])
+    position = parse_position(table["position"])
     move = decide(position, Skill.MEDIUM)
     if isinstance(move, rules.EndTurn):
         window.keys("space")

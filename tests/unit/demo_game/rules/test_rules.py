@@ -9,6 +9,7 @@ from demo_game.rules.balance import play_to_end, seed_number
 from demo_game.rules.bots import Skill
 from demo_game.rules.land import SIZES, SMALL, STANDARD, Size
 from demo_game.rules.rules import Attack, EndTurn, IllegalMove, Position
+from tests.unit.demo_game.support.positions import parse_position
 
 SEED = seed_number(1)
 
@@ -170,12 +171,12 @@ def test_position_notation_round_trips(number: int, moves: int) -> None:
         where = after
         if step == moves:
             break
-    assert rules.parse_position(rules.position_text(where)) == where
+    assert parse_position(rules.position_text(where)) == where
 
 
 def test_position_notation_preserves_the_outcome() -> None:
     *_, (last, _) = play_to_end(rules.deal(SEED, 2, SMALL), [Skill.HARD] * 2)
-    assert rules.parse_position(rules.position_text(last)) == last
+    assert parse_position(rules.position_text(last)) == last
 
 
 def test_move_notation_round_trips() -> None:
@@ -193,14 +194,14 @@ def test_invalid_move_notation_is_rejected(text: str) -> None:
 @given(st.text(max_size=300))
 def test_garbage_is_rejected_as_a_position(text: str) -> None:
     with pytest.raises(ValueError, match=r"position|territories"):
-        rules.parse_position(text)
+        parse_position(text)
 
 
 def test_impossible_position_is_rejected() -> None:
     text = rules.position_text(position())
     for wrong in (text.replace("small", "large"), text.replace("a1", "h1", 1), text[:-1] + "h"):
         with pytest.raises(ValueError, match=r"position|territories"):
-            rules.parse_position(wrong)
+            parse_position(wrong)
 
 
 @pytest.mark.slow

@@ -29,6 +29,7 @@ from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from demo_game.window.screens.host_banner import BANNER_S, choose_banner
 from failover import Outage
+from tests.unit.demo_game.support.positions import parse_position
 from tests.unit.demo_game.support.scenes import member_id, status_of, table_of, with_turn_of
 
 
@@ -390,9 +391,7 @@ def test_in_flight_attack_does_not_hide_that_the_dice_are_the_same() -> None:
 def test_banner_omits_same_dice_if_the_seed_changed() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     assert after.position is not None
-    forged = rules.parse_position(
-        rules.position_text(after.position).replace(after.position.seed.hex(), "ab" * 32)
-    )
+    forged = parse_position(rules.position_text(after.position).replace(after.position.seed.hex(), "ab" * 32))
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
     story.on_table(replace(after, position=forged), 10.1)

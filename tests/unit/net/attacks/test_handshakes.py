@@ -10,7 +10,7 @@ import pytest
 from failover.net.crypto import handshake, noise
 from failover.storage.memory import MemoryStorage
 from tests.unit.net.support.attackers import STRANGER, initiation_by_thief_of, initiation_to
-from tests.unit.net.support.memory_network import SECRETS, Network, meet, notice, pair
+from tests.unit.net.support.memory_network import SECRETS, Network, meet, notice, pair, peer_name
 
 NET = Path(handshake.__file__).parent
 YEARS_MS = 10 * 365 * 86_400 * 1_000
@@ -147,7 +147,7 @@ def test_key_compromise_impersonation_changes_nothing(incarnation):
     """A thief of Bob's static key can forge an initiation to Bob from any member, but nothing more."""
     network = Network()
     alice, bob = pair(network)
-    name, channel = bob.peers.peer_name(alice.member), bob.peers._members[alice.member].channels.sending
+    name, channel = peer_name(bob.peers, alice.member), bob.peers._members[alice.member].channels.sending
     for attempt in range(1, 10):
         forged = initiation_by_thief_of(bob, alice.member, incarnation=incarnation, attempt=attempt)
         network.log.clear()
@@ -155,7 +155,7 @@ def test_key_compromise_impersonation_changes_nothing(incarnation):
         # Bob responds, but the sender still has to prove that it is Alice.
         assert [len(data) for data, _, _ in network.log] == [1152]
         network.run(0.1)
-    assert (bob.peers.peer_name(alice.member), bob.link().address) == (name, str(alice.address))
+    assert (peer_name(bob.peers, alice.member), bob.link().address) == (name, str(alice.address))
     assert bob.peers._members[alice.member].channels.sending is channel and not bob.peers._context.rolled_back
     alice.peers.send(bob.member, notice(1), network.now)
     bob.peers.send(alice.member, notice(2), network.now)

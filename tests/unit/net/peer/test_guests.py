@@ -4,7 +4,7 @@ import pytest
 
 from failover.net import frames
 from failover.net.secrets import Credentials, Secrets
-from tests.unit.net.support.memory_network import SECRETS, JoinRequest, Network, Welcome, meet, notice
+from tests.unit.net.support.memory_network import SECRETS, JoinRequest, Network, Welcome, meet, notice, peer_name
 
 INVITE, SECRET = b"i" * 16, b"s" * 32
 
@@ -33,7 +33,7 @@ def test_a_joiner_sends_a_request_gets_a_reply_and_becomes_a_member():
     host, guest = party(network)
     knock(network, host, guest)
     assert host.peers.join_inbox == [(guest.member, JoinRequest("zoe"))]
-    assert host.peers.peer_name(guest.member) == "player 9"
+    assert peer_name(host.peers, guest.member) == "player 9"
     host.peers.set_invites({})  # the invite is used up, but the reply must still be sent
     host.peers.send_to_joiner(guest.member, Welcome(1), network.now)
     network.run(0.1)

@@ -194,3 +194,8 @@ def pair(network: Network, **options: Any) -> tuple[Player, Player]:
     alice.peers.connect(bob.member, network.now)
     network.run(1)
     return alice, bob
+
+
+def peer_name(peers: Peers, member: MemberId) -> str:
+    """Return the name that a member or a joiner has claimed in its latest accepted handshake."""
+    return (peers._members.get(member) or peers._responder.joiners[member]).name
