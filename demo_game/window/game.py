@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from demo_game.client.config import SessionConfig
 
 TOAST_S = 4.0
+PROBLEM_S = 15.0
+"""How long the message about a damaged file is shown. It is long, and includes a path."""
 TOASTS_MAX = 3
 OVERLAY_LAYERS = 20
 TOAST_LAYERS = 60
@@ -84,6 +86,7 @@ class Game:
         self.overlays: list[Screen] = []
         self._opener, self._services = opener, services
         self._toasts: list[tuple[str, float]] = []
+        self._shown_problems: set[str] = set()
         self._suppress_text = False
         """True if the last key press was a shortcut, so its character must not be typed into a field."""
         self._remembered = ("", 0.0)
@@ -142,9 +145,9 @@ class Game:
             self.overlays.pop()
         self.focus = self.top.first_focus if self.overlays else ""
 
-    def toast(self, message: str) -> None:
+    def toast(self, message: str, seconds: float = TOAST_S) -> None:
         """Show a message for a few seconds, replacing an identical toast if one is visible."""
-        until = self.now() + TOAST_S
+        until = self.now() + seconds
         others = [each for each in self._toasts if each[0] != message]
         self._toasts = [*others[-(TOASTS_MAX - 1) :], (message, until)]
 
@@ -246,6 +249,11 @@ class Game:
         changed |= self.screen.step(now)
         for overlay in self.overlays:
             changed |= overlay.step(now)
+        problems = set(self.saved.problems.values())
+        for problem in sorted(problems - self._shown_problems):
+            self.toast(problem, PROBLEM_S)
+            changed = True
+        self._shown_problems = problems
         kept = [each for each in self._toasts if each[1] > now]
         changed |= len(kept) != len(self._toasts)
         self._toasts = kept

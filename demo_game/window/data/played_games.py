@@ -72,13 +72,14 @@ class PlayedGames:
 
     def games(self) -> list[PlayedGame]:
         """Return the recorded games, oldest first, skipping malformed records."""
-        read = self._saved.read(_FILE)
         kinds = {"game": str, "at": float, "rank": int, "players": int, "skill": int}
         names = [each.name for each in fields(PlayedGame)]
         found = []
-        for each in read if isinstance(read, list) else []:
+        for number, each in enumerate(self._saved.read(_FILE, list), 1):
             if isinstance(each, dict) and all(type(each.get(name)) is kinds[name] for name in names):
                 found.append(PlayedGame(**{name: each[name] for name in names}))
+            else:
+                self._saved.mark_damaged(_FILE, f"entry {number} is invalid")
         return found
 
     def record_result(self, table: Table, place: int) -> None:

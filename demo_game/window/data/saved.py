@@ -1,13 +1,15 @@
 """Stores the player's settings and resumable games in JSON files.
 
-A damaged file never prevents the game from starting: unreadable values are treated as unset.
+A damaged file never prevents the game from starting. The game uses what it can read, reports the problem, and
+does not write to that file, because the player may want to repair it.
 """
 
 import json
 import secrets
 import time
+from collections.abc import Container
 from contextlib import suppress
-from dataclasses import asdict, dataclass, field, fields, replace
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -53,6 +55,16 @@ class Settings:
         return ANIMATION_S[self.animation]
 
 
+_DEFAULTS = asdict(Settings())
+_CHOICES: dict[str, Container[object]] = {
+    "animation": ANIMATIONS,
+    "volume": range(1, 11),
+    "bots": range(1, 8),
+    "skill": range(1, 4),
+    "map": range(len(SIZES)),
+}
+
+
 @dataclass(frozen=True, slots=True)
 class SavedGame:
     """A game that the player can resume."""
@@ -82,24 +94,45 @@ class Saved:
 
     def __init__(self, folder: Path | None = None) -> None:
         self.folder = folder or home()
+        self.problems: dict[str, str] = {}
+        """A message for the player about each file that was damaged when it was last read, by file name."""
         self.settings = self._settings()
         self.overrides: tuple[str, ...] = ()
         """The command-line options that take precedence over the saved network settings in this run."""
 
-    def read(self, name: str) -> Any:
-        """Return the parsed contents of a JSON file, or None if the file is missing or invalid."""
+    def read[Contents](self, name: str, kind: type[Contents]) -> Contents:
+        """Return the `dict` or the `list` in a JSON file, or an empty one if the file is missing or damaged."""
+        self.problems.pop(name, None)
         try:
             # Pass bytes rather than a string, so that `json.loads` also accepts UTF-16 and files with a byte order
             # mark.
-            return json.loads((self.folder / name).read_bytes())
-        except OSError, ValueError:
-            return None
+            contents = json.loads((self.folder / name).read_bytes())
+        except FileNotFoundError, NotADirectoryError:
+            pass
+        except OSError as error:
+            self.mark_damaged(name, str(error.strerror))
+        except json.JSONDecodeError as error:
+            self.mark_damaged(name, f"invalid JSON in line {error.lineno}")
+        except ValueError:
+            self.mark_damaged(name, "it is not JSON in UTF-8")
+        else:
+            if isinstance(contents, kind):
+                return contents
+            self.mark_damaged(name, f"it does not start with {json.dumps(kind())[0]}")
+        return kind()
+
+    def mark_damaged(self, name: str, cause: str) -> None:
+        """Report a file to the player, and protect it from `write` until it has been read without a problem."""
+        remedy = f"Nothing is saved there until you fix or delete it in {self.folder}"
+        self.problems.setdefault(name, f"Cannot read {name}: {cause}. {remedy}")
 
     def write(self, name: str, content: object) -> None:
-        """Replace a JSON file atomically.
+        """Replace a JSON file atomically, unless it is damaged. Read it first, because it may have been edited.
 
         Write errors, such as a full disk, are ignored so that they do not interrupt the game.
         """
+        if name in self.problems:
+            return
         beside = self.folder / f"{name}.{secrets.token_hex(4)}"
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
@@ -111,19 +144,22 @@ class Saved:
                 beside.unlink()
 
     def _settings(self) -> Settings:
-        read = self.read("settings.json")
-        known = {each.name: type(getattr(Settings(), each.name)) for each in fields(Settings)}
-        taken = {k: v for k, v in read.items() if type(v) is known.get(k)} if isinstance(read, dict) else {}
-        settings = Settings(**taken)
-        if settings.animation not in ANIMATIONS:
-            settings = replace(settings, animation="slow")
-        if not 1 <= settings.volume <= 10:
-            settings = replace(settings, volume=Settings().volume)
-        within = 1 <= settings.bots <= 7 and 1 <= settings.skill <= 3 and settings.map in range(len(SIZES))
-        return settings if within else replace(settings, bots=3, skill=1, map=1)
+        valid = {}
+        for name, value in self.read("settings.json", dict).items():
+            if name not in _DEFAULTS:
+                self.mark_damaged("settings.json", f"there is no setting {name!r:.40}")
+            elif type(value) is type(_DEFAULTS[name]) and value in _CHOICES.get(name, [value]):
+                valid[name] = value
+            else:
+                self.mark_damaged("settings.json", f"{name} cannot be {json.dumps(value):.40}")
+        return Settings(**valid)
 
     def change(self, **what: Any) -> None:
         """Update the given settings and save them."""
+        was_damaged = "settings.json" in self.problems
+        stored = self._settings()
+        if was_damaged and "settings.json" not in self.problems:
+            self.settings = stored  # the player has repaired the file, whose values must not be lost now
         self.settings = replace(self.settings, **what)
         self.write("settings.json", asdict(self.settings))
 
@@ -132,9 +168,8 @@ class Saved:
 
         Games in progress come first, followed by all other games. Each of the two groups is sorted newest first.
         """
-        read = self.read("games.json")
         found = []
-        for each in read if isinstance(read, list) else []:
+        for number, each in enumerate(self.read("games.json", list), 1):
             try:
                 folder, name, stage = (str(each[key]) for key in ("folder", "name", "words"))
                 people = tuple(sorted(map(str, each.get("people", ())), key=str.casefold))
@@ -142,7 +177,7 @@ class Saved:
                 if has_game(Path(game.folder)):
                     found.append(game)
             except TypeError, KeyError, ValueError, AttributeError:
-                continue
+                self.mark_damaged("games.json", f"entry {number} is invalid")
         found.sort(key=lambda game: (not game.is_running, -game.at))
         return found[: sum(game.is_running for game in found) + GAMES_MAX]
 

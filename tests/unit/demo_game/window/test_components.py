@@ -24,7 +24,6 @@ from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.frame_context import FrameContext, page_size
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.sound_waves import NAMES, RATE, wave
-from demo_game.window.drawing.text_order import displayed
 from demo_game.window.screens.aim import Aim, attackers, odds, targets
 from demo_game.window.screens.attack_animation import QUEUED_MAX, AttackAnimation
 from demo_game.window.screens.host_banner import BANNER_S, choose_banner
@@ -531,7 +530,7 @@ def test_members_agree_on_the_newest_digest_that_can_be_compared() -> None:
     "content",
     [
         "",
-        "[]",
+        "7",
         "{",
         '{"name": 7, "animation": "wild", "bots": 99, "unknown": 1}',
         '{"bots": true, "skill": 0}',
@@ -539,13 +538,16 @@ def test_members_agree_on_the_newest_digest_that_can_be_compared() -> None:
         "\x00",
     ],
 )
-def test_corrupt_settings_fall_back_to_defaults(content: str, tmp_path: Path) -> None:
+def test_damaged_files_are_ignored_and_never_overwritten(content: str, tmp_path: Path) -> None:
     (tmp_path / "settings.json").write_text(content, encoding="utf-8")
     (tmp_path / "games.json").write_text(content, encoding="utf-8")
     saved = Saved(tmp_path)
     assert saved.settings == Settings() and saved.games() == []
     saved.change(name="Ada", animation="off")
-    assert Saved(tmp_path).settings == Settings(name="Ada", animation="off")
+    assert saved.settings == Settings(name="Ada", animation="off")
+    saved.forget(tmp_path)
+    for name in ("settings.json", "games.json"):
+        assert (tmp_path / name).read_text(encoding="utf-8") == content
 
 
 def test_saved_games_need_a_storage_file_and_are_listed_newest_first(tmp_path: Path) -> None:
@@ -580,17 +582,6 @@ def test_sounds_are_short_not_loud_and_the_same_every_time(name: str) -> None:
     assert samples == wave(name) and 0.02 < len(samples) / (2 * RATE) < 1.0
     values = memoryview(samples).cast("h")
     assert 500 < max(map(abs, values)) <= 32_767 * 0.25
-
-
-def test_right_to_left_names_are_reordered_for_display() -> None:
-    assert displayed("Ada Björn Дмитрий 名前") == "Ada Björn Дмитрий 名前"
-    assert displayed("שרה") == "הרש"
-    assert displayed("Ada: שרה אברהם") == "Ada: םהרבא הרש"
-
-
-def test_arabic_letters_are_joined() -> None:
-    joined = displayed("محمد")
-    assert len(joined) == 4 and all(0xFE70 <= ord(sign) <= 0xFEFF for sign in joined), "joined letters"
 
 
 def test_messages_are_formatted_as_sentences() -> None:

@@ -62,11 +62,11 @@ def test_a_streak_ends_with_a_loss_and_the_best_is_remembered() -> None:
 
 
 @pytest.mark.parametrize("content", ["", "{}", "[1]", '[{"game": 7}]', '[{"game": "x", "at": true}]'])
-def test_corrupt_results_file_is_treated_as_empty(played: PlayedGames, content: str) -> None:
+def test_corrupt_results_file_is_ignored_and_never_overwritten(played: PlayedGames, content: str) -> None:
     (played.replays.parent / "played.json").write_text(content, encoding="utf-8")
     assert played.games() == []
     played.record_result(over(5), 0)
-    assert len(played.games()) == 1
+    assert (played.replays.parent / "played.json").read_text(encoding="utf-8") == content
 
 
 def test_old_automatic_replays_are_pruned_but_saved_ones_are_never_deleted(

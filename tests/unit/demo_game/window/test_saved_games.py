@@ -168,3 +168,37 @@ def test_loading_screen_names_the_missing_players_and_offers_to_continue_alone(d
 def test_other_users_cannot_read_the_relay_key(tmp_path):
     Saved(tmp_path).write("settings.json", {"relay_key": "secret"})
     assert (tmp_path / "settings.json").stat().st_mode & 0o077 == 0
+
+
+@pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        (b'{"name": "Ada",\n"relay": relay.invalid}', "invalid JSON in line 2"),
+        ('{"name": "Zoé"}'.encode("cp1252"), "it is not JSON in UTF-8"),
+        (b'{"volume": 70}', "volume cannot be 70"),
+        (b'{"relai": "relay.invalid"}', "there is no setting 'relai'"),
+        (b"[]", "it does not start with {"),
+    ],
+)
+def test_damaged_settings_are_reported_once_with_the_cause(tmp_path: Path, content: bytes, cause: str) -> None:
+    (tmp_path / "settings.json").write_bytes(content)
+    desk = Desk(tmp_path)
+    desk.game.step()
+    (message,) = desk.game.toast_messages
+    assert f"settings.json: {cause}" in message and str(tmp_path) in message
+    desk.now += 60
+    desk.game.saved.change(sound=False)
+    desk.game.step()
+    assert not desk.game.toast_messages
+
+
+def test_settings_that_are_edited_while_the_game_runs_are_kept(tmp_path: Path) -> None:
+    saved = Saved(tmp_path)
+    path = tmp_path / "settings.json"
+    path.write_bytes(b'{"relay_key": "secret"')
+    saved.change(bots=5)
+    assert path.read_bytes() == b'{"relay_key": "secret"'
+    path.write_bytes(b'{"relay_key": "secret"}')
+    saved.change(volume=2)
+    repaired = Saved(tmp_path).settings
+    assert (repaired.relay_key, repaired.volume) == ("secret", 2)
