@@ -18,29 +18,34 @@ _KINDS = {"L": "L", "R": "R", "AL": "R", "EN": "N", "AN": "N"}
 
 Classes that are not listed are treated as neutral.
 """
-MIRRORED = str.maketrans("()[]{}<>«»", ")(][}{><»«")
+_MIRRORED = str.maketrans("()[]{}<>«»", ")(][}{><»«")
+_LAM_ALEF = re.compile("[\ufedf\ufee0][\ufe82\ufe84\ufe88\ufe8e]")
 
 
-def displayed(text: str) -> str:
-    """Return a line of English text with its right-to-left words reversed, and with Arabic letters joined."""
-    if text.isascii() or not has_right_to_left(text):
+def displayed(text: str, *, is_english: bool = True) -> str:
+    """Return a line with its right-to-left words reversed, and with Arabic letters joined.
+
+    A line of English runs from left to right, even if it starts with a Hebrew name. In any other line, the first
+    letter sets the direction.
+    """
+    if text.isascii() or not _has_right_to_left(text):
         return text
-    return reorder(_join_letters(text), base="L")
+    return _reorder(_join_letters(text), base="L" if is_english else "")
 
 
-def has_right_to_left(text: str) -> bool:
-    """Return True if the text contains characters from a right-to-left script."""
+def _has_right_to_left(text: str) -> bool:
     return any(first <= ord(sign) <= last for sign in text for first, last in _RIGHT_TO_LEFT)
 
 
-def reorder(line: str, base: str = "") -> str:
+def _reorder(line: str, base: str) -> str:
     """Reorder a line for display with a simplified version of the Unicode bidirectional algorithm.
 
     The result is good enough for names and chat. The rules are:
 
-    - The first letter sets the direction of the line, unless `base` is "L" or "R".
+    - The first letter sets the direction of the line, unless `base` is "L".
     - Spaces and punctuation between two words of the same direction take that direction.
     - All other spaces and punctuation take the direction of the line.
+    - A closing parenthesis takes the direction of the opening one.
     - Digits keep their order.
     - Unicode's explicit embedding characters are ignored.
     """
@@ -54,11 +59,14 @@ def reorder(line: str, base: str = "") -> str:
     resolved = re.sub(
         r"(?<=(\S)) +(?=(\S))", lambda gap: (gap[1] if gap[1] == gap[2] else base) * len(gap[0]), padded
     )
+    sides = list(resolved[1:-1])
+    for brackets in re.finditer(r"\([^()]*\)", line):
+        sides[brackets.end() - 1] = sides[brackets.start()]
     runs = []
-    for direction, group in groupby(zip(line, resolved[1:-1], strict=True), key=itemgetter(1)):
+    for direction, group in groupby(zip(line, sides, strict=True), key=itemgetter(1)):
         run = "".join(character for character, _ in group)
         if direction == "R":
-            run = "".join(reversed(re.findall(r"\d+(?:[.,:]\d+)*|.", run.translate(MIRRORED), re.DOTALL)))
+            run = "".join(reversed(re.findall(r"\d+(?:[.,:]\d+)*|.", run.translate(_MIRRORED), re.DOTALL)))
         runs.append(run)
     return "".join(reversed(runs) if base == "R" else runs)
 
@@ -76,7 +84,14 @@ def _join_letters(text: str) -> str:
             letters[index] = forms[letter, "medial" if joins_after else "final"]
         elif joins_after:
             letters[index] = forms[letter, "initial"]
-    return "".join(letters)
+    return _LAM_ALEF.sub(lambda pair: _ligature(*pair[0]), "".join(letters))
+
+
+def _ligature(lam: str, alef: str) -> str:
+    """Return the single character that Arabic requires for a lam that is followed by an alef."""
+    letter = unicodedata.name(alef).removeprefix("ARABIC LETTER ").removesuffix(" FINAL FORM")
+    form = "FINAL" if "MEDIAL" in unicodedata.name(lam) else "ISOLATED"
+    return unicodedata.lookup(f"ARABIC LIGATURE LAM WITH {letter} {form} FORM")
 
 
 @cache

@@ -12,7 +12,7 @@ from pyglet import font
 from pyglet.font.base import Font
 
 from demo_game.window.drawing import emoji
-from demo_game.window.drawing.text_order import displayed
+from failover.encoding.text_order import displayed
 
 _FAMILIES = {
     # The last three fonts are for running under Wine.
@@ -74,7 +74,7 @@ def load_for(text: str, pixels: float, bold: bool) -> tuple[Font, list[int]]:
 @lru_cache(maxsize=20_000)
 def width_px(text: str, pixels: float, bold: bool) -> float:
     """Return the width of a line of text in pixels."""
-    text = displayed(text)
+    text = displayed(text, is_english=False)
     loaded, _ = load_for(text, pixels, bold)
     glyphs, places = loaded.get_glyphs(text)
     return float(sum(glyph.advance + place.x_advance for glyph, place in zip(glyphs, places, strict=True)))

@@ -10,7 +10,7 @@ from pyglet.text.document import FormattedDocument, UnformattedDocument
 
 from demo_game.window.drawing import fonts
 from demo_game.window.drawing.page import Page, Shape, Text
-from demo_game.window.drawing.text_order import displayed
+from failover.encoding.text_order import displayed
 
 _VERTEX = """#version 150 core
     in vec2 position;
@@ -116,7 +116,7 @@ class Painter:
 
     def _create_label(self, item: Text) -> Any:
         _, height, scale = self._size
-        text = displayed(item.text)
+        text = displayed(item.text, is_english=False)
         # Load the font before creating the label, because that also sets up the fallback fonts and the emoji that
         # the label may need.
         _, colored = fonts.load_for(text, item.size * scale, item.bold)

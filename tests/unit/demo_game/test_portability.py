@@ -18,7 +18,6 @@ from demo_game.cli.options import read_ticket
 from demo_game.play.journal import Journal
 from demo_game.showcase.process_end import game_environment, interpreter
 from demo_game.window.data.saved import Saved
-from demo_game.window.drawing.text_order import displayed
 
 
 @pytest.mark.parametrize(("mark", "encoding"), [(codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF16_LE, "utf-16-le")])
@@ -84,33 +83,6 @@ def test_a_showcase_player_is_the_process_that_was_started_and_uses_our_environm
         [interpreter(), "-c", program], env=game_environment(), stdout=subprocess.PIPE
     ) as player:
         assert json.loads(player.communicate()[0]) == [player.pid, sys.prefix]
-
-
-@pytest.mark.parametrize(
-    ("line", "expected"),
-    [
-        ("שרה", "הרש"),
-        ("Ada: שרה אברהם", "Ada: םהרבא הרש"),
-        ("שרה hosts now: 84 ms.", ".hosts now: 84 ms הרש"),
-        ("שרה (2)", "(2) הרש"),
-        ("محمد (2)", "(2) \ufeaa\ufee4\ufea4\ufee3"),
-        ("Ada (2) beat שרה", "Ada (2) beat הרש"),
-        ("Ada beat שרה 12 times", "Ada beat 12 הרש times"),
-        ("محمد", "\ufeaa\ufee4\ufea4\ufee3"),
-    ],
-)
-@pytest.mark.parametrize("has_bidi", [True, False])
-def test_right_to_left_text_is_reordered_with_or_without_python_bidi(
-    line: str, expected: str, has_bidi: bool, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    if not has_bidi:
-        monkeypatch.setitem(sys.modules, "bidi", None)
-    assert displayed.__wrapped__(line) == expected
-
-
-def test_the_fallback_mirrors_brackets_and_keeps_numbers_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setitem(sys.modules, "bidi", None)
-    assert displayed.__wrapped__("שרה (12.5)") == "(12.5) הרש"
 
 
 @pytest.mark.only_on("win32", reason="pyglet substitutes a missing font on other platforms")
