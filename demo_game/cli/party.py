@@ -7,7 +7,6 @@ from typing import Any
 import click
 
 from demo_game.party import opening
-from demo_game.party.prompt_file import BadPromptFile, read_prompts
 from demo_game.party.rules import TIMER_FACTOR_MAX
 from demo_game.window.start import has_display
 from failover import FailoverError, Unreachable, UsageError
@@ -15,9 +14,17 @@ from failover import FailoverError, Unreachable, UsageError
 _FLAGS = {"guest_url": "--url", "guest_proxy": "--proxy", "guest_port": "--port"}
 
 
+def _require(package: str) -> None:
+    if find_spec(package) is None:
+        raise click.ClickException(f"the party game needs {package}; install it with: pip install '.[game]'")
+
+
 def _read_prompts(context: click.Context, option: click.Parameter, path: Path | None) -> list[str] | None:
     if path is None:
         return None
+    _require("chardet")
+    from demo_game.party.prompt_file import BadPromptFile, read_prompts  # noqa: PLC0415 - imports chardet
+
     name = click.format_filename(path)
     try:
         return read_prompts(path, lambda doubt: click.echo(f"Check {name}: {doubt}", err=True))
@@ -62,8 +69,7 @@ def party(code: str | None, new: bool, **choices: Any) -> None:
     """
     if code is not None and new:
         raise click.UsageError("pass either a code or --new, not both")
-    if find_spec("pyglet") is None:
-        raise click.ClickException("the party game needs pyglet; install it with: pip install '.[game]'")
+    _require("pyglet")
     if not has_display():
         raise click.ClickException("no display is available; run the party game on a computer with a screen")
     try:

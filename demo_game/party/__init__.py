@@ -4,7 +4,6 @@
     answers.py       cleans and compares what players type
     deck.py          a group's own questions, as the room stores them
     prompt_file.py   reads those questions from a text file
-    code_page.py     notices that such a file is in another encoding
     spreadsheet.py   finds the questions in a file that a spreadsheet exported
     state.py         the state of a match, and the options that outlast it
     view.py          what a screen or a phone may show

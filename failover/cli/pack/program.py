@@ -298,7 +298,7 @@ def _for_hexhold(recipe: Recipe) -> Recipe:
         recipe,
         metadata=["failover", "trio", "cryptography", "pyglet"],  # for `showcase --report`
         excludes=_OPTIONAL_IMPORTS,
-        requires=["pyglet", "arabic_reshaper"],
+        requires=["pyglet", "chardet"],
         extras="pack,game",
         hides_console=True,
     )

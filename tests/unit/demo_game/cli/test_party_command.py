@@ -10,19 +10,20 @@ from demo_game.cli import main, party
 
 
 @pytest.mark.parametrize(
-    ("arguments", "has_pyglet", "expected"),
+    ("arguments", "has_extra", "expected"),
     [
         ([], True, "no display"),
         ([], False, "pip install"),
+        (["--prompts", "missing.txt"], False, "needs chardet"),
         (["K7QF-3MDA", "--new"], True, "not both"),
         (["--prompts", "missing.txt"], True, "cannot use the prompts in missing.txt"),
         (["--timers", "11"], True, "--timers"),
         (["--port", "70000"], True, "--port"),
     ],
 )
-def test_an_error_is_one_line(monkeypatch, arguments, has_pyglet, expected):
+def test_an_error_is_one_line(monkeypatch, arguments, has_extra, expected):
     monkeypatch.setattr(party, "has_display", lambda: False)
-    monkeypatch.setattr(party, "find_spec", lambda _: has_pyglet or None)
+    monkeypatch.setattr(party, "find_spec", lambda _: has_extra or None)
     result = CliRunner().invoke(main, ["party", *arguments])
     assert result.exit_code != 0
     (line,) = result.output.splitlines()

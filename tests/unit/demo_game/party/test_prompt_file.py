@@ -28,7 +28,7 @@ def read(tmp_path, doubts):
 
 
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "cp1252"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32"])
 def test_the_encoding_and_the_line_ends_do_not_matter(read, encoding, newline):
     assert read(newline.join(WESTERN).encode(encoding)) == WESTERN
 
@@ -49,6 +49,7 @@ def test_blank_lines_spaces_and_duplicates_are_dropped(read):
         (b"PK\x03\x04\x14\x00", "DOCX"),
         (b"\x7fELF\x02\x01\x01\x00\x00", "binary"),
         ("\n".join(["Что это?", "Кто там?", "Почему?"]).encode("cp1251"), "encoding"),
+        (b"One?\nTwo?\nThe worst caf\xe9", "UTF-8"),
         (b"", "got 0"),
         (b"One?\nTwo?\none?", "3 to 300 different prompts, one per line, got 2"),
         (b"".join(b"%d?\n" % number for number in range(301)), "got 301"),
@@ -65,6 +66,12 @@ def test_a_file_that_cannot_be_used_is_refused_with_the_cause(read, data, cause)
 @pytest.mark.parametrize(
     ("encoding", "question"),
     [
+        ("cp1252", "£5 for ½ m³?"),  # a detector that must choose a Unicode encoding reads this as UTF-16
+        ("cp1252", "What\u2019s in the café?"),
+        ("cp1250", "Ki az első?"),
+        ("cp1251", "Что это?"),
+        ("cp1255", "מה זה?"),
+        ("gbk", "猫在想什么"),
         ("cp1250", "Co słychać?"),
         ("cp1250", "Nejhorší příběh?"),
         ("cp1254", "En kötü şark\u0131?"),
@@ -73,40 +80,33 @@ def test_a_file_that_cannot_be_used_is_refused_with_the_cause(read, data, cause)
         ("mac_roman", "Le pire café?"),
     ],
 )
-def test_another_code_page_is_refused_with_the_garbled_line(read, encoding, question):
-    with pytest.raises(BadPromptFile, match=r"line 2 reads .* UTF-8"):
+def test_a_legacy_code_page_is_refused_with_the_remedy(read, encoding, question):
+    with pytest.raises(BadPromptFile, match="save it again with the encoding UTF-8"):
         read(f"One?\n{question}\nThree?".encode(encoding))
 
 
+def test_the_command_shows_a_doubt(tmp_path, monkeypatch):
+    monkeypatch.setattr("demo_game.cli.party.has_display", lambda: False)
+    path = tmp_path / "prompts.csv"
+    path.write_bytes(b"Question\nOne?\nTwo?")
+    assert "if it is a heading" in CliRunner().invoke(main, ["party", "--prompts", str(path)]).output
+
+
 @pytest.mark.parametrize(
-    "question",
+    ("name", "delimiter", "encoding"),
     [
-        "Crème brûlée, jalapeño or smørrebrød?",
-        "Hvað þýðir það?",
-        "¿El 1º año?",
-        "Cá bhfuil muintir na hÉireann?",
-        "£5 for ½ m³?",
+        ("a.CSV", ",", "utf-8-sig"),
+        ("a.csv", ";", "utf-8-sig"),
+        ("a.tsv", "\t", "utf-8"),
+        ("a.txt", "\t", "utf-16"),
     ],
 )
-def test_unusual_western_text_is_accepted(read, question):
-    assert read(f"{question}\nTwo?\nThree?".encode("cp1252"))[0] == question
-
-
-def test_the_command_shows_a_line_to_check_if_the_code_page_is_ambiguous(tmp_path, monkeypatch):
-    monkeypatch.setattr("demo_game.cli.party.has_display", lambda: False)
-    path = tmp_path / "prompts.txt"
-    path.write_bytes("Miért?\nKi az első?\nHol?".encode("cp1250"))
-    assert "line 2 reads 'Ki az elsõ?'" in CliRunner().invoke(main, ["party", "--prompts", str(path)]).output
-
-
-@pytest.mark.parametrize("name", ["prompts.txt", "prompts.CSV"])
-@pytest.mark.parametrize("delimiter", ",;\t")
 @pytest.mark.parametrize("padding", [[], [""]])
 @pytest.mark.parametrize("cell", ['Your "best" excuse?', "Why, though?", "Two\nlines?"])
-def test_a_spreadsheets_quotes_and_empty_cells_are_removed(read, name, delimiter, padding, cell):
+def test_a_spreadsheets_quotes_and_empty_cells_are_removed(read, name, delimiter, encoding, padding, cell):
     text = io.StringIO()
     csv.writer(text, delimiter=delimiter).writerows([*padding, each, *padding] for each in (cell, "B?", "C?"))
-    assert read(text.getvalue().encode(), name) == [cell.replace("\n", " "), "B?", "C?"]
+    assert read(text.getvalue().encode(encoding), name) == [cell.replace("\n", " "), "B?", "C?"]
 
 
 @pytest.mark.parametrize(
@@ -114,6 +114,7 @@ def test_a_spreadsheets_quotes_and_empty_cells_are_removed(read, name, delimiter
     [
         ["Why, though?", "Who, me?", "Well, what?"],
         ['"To be or not to be"', "Two?", "Three?"],
+        ['"Well, well"', "Two?", "Three?"],
         ['"Well, well"', "Why, though?", "Three?"],
         ['"Yes" or "no"?', '"Unclosed', "Three?"],
         ["Why,though?", "1,000 what?", "Who,me?"],
@@ -128,6 +129,8 @@ def test_typed_quotes_and_commas_are_kept(read, lines):
     [
         ("a.csv", b"1;One?\n \n2;Two?\n3;Three?", "One?", "2 columns"),
         ("a.txt", b"1\tOne?\n2\tTwo?\n3\tThree?", "1 One?", ".csv"),
+        ("a.txt", b'"One, two?"\nTwo?\nThree?', '"One, two?"', ".csv"),
+        ("a.txt", b"One?;\nTwo?;\nThree?;", "One?;", ".csv"),
         ("a.csv", b"One?;Al\nTwo?\nThree?", "One?;Al", "several cells"),
         ("a.csv", b"Question\nOne?\nTwo?", "Question", "heading"),
     ],
