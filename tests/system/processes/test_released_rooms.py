@@ -87,6 +87,27 @@ def test_an_unsupported_release_is_asked_to_update_and_then_gets_its_seat_back(s
     assert ben.ask("[each.name for each in room.players], room.view") == "(['Ada', 'Ben'], [1, 2, 3, 4, 5, 6])"
 
 
+@pytest.mark.parametrize("release", [*long(V0_2), V0_3, *long(V0_4)])
+def test_an_unsupported_release_that_was_left_behind_is_asked_to_update(start):
+    """The two oldest releases cannot read a current member's report of its fork."""
+    ada = start("Ada", is_released=True)
+    ada.ask("room.start().result()")
+    ticket = ada.ticket()
+    ben, cyn = [start(name, ticket, is_released=True) for name in ("Ben", "Cyn")]
+    assert (count(ben), count(cyn)) == (1, 2)
+    ben.close()
+    ada.close()
+    assert count(cyn) == 3
+    cyn.close()
+
+    ada = start("Ada", ticket)
+    ada.until("room.is_paused")
+    ada.ask("room.continue_alone().result()")
+    assert count(ada) == 3
+    wait_for_refusal(start("Ben", ticket, is_released=True), "(?i)update the game")
+    assert count(start("Ben", ada.ticket())) == 4
+
+
 @pytest.mark.parametrize("release", [V0_2])
 def test_a_player_whose_host_still_logs_moves_keeps_the_seat_until_the_host_has_updated(start):
     ticket = save_with_release(start)
