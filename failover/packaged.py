@@ -2,7 +2,7 @@
 
 import sys
 
-from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, run_watchdog_if_requested
+from failover.util.portability import SERVER_ARGUMENT
 
 
 def freeze_support() -> None:
@@ -20,9 +20,11 @@ def freeze_support() -> None:
     """
     import multiprocessing  # noqa: PLC0415  # only packaged games need it
 
-    run_watchdog_if_requested()
     multiprocessing.freeze_support()  # for the workers of a server script
     if sys.argv[1:2] == [SERVER_ARGUMENT]:
         from failover.hosting.server.packed import run_script  # noqa: PLC0415  # a packed sidecar lacks it
 
         run_script()
+    from failover.node.hosting import watchdog_command  # noqa: PLC0415  # a script must not load `node`
+
+    watchdog_command.run_watchdog_if_requested()

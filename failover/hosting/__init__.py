@@ -9,7 +9,6 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
     world.py           loads and captures the world, for both kinds of server
     server/            runs in a server script's process, and uses only the modules above
     period.py          one period as host, which commits the saves
-    addresses.py       chooses the IPv4 addresses of a computer
     locator.py         tracks where the host is, and when clients must reconnect
     availability.py    moves the host role away from a program that cannot serve
     role.py            runs these parts, for both kinds of server

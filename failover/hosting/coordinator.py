@@ -27,25 +27,20 @@ class Coordinator(OwnServer):
         """The shape of the world with which the game was opened, if this program has been edited since."""
 
     async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> None:
-        """See `OwnServer`."""
         self._edited_shape = None if saved.is_from_peer else saved.shape
 
     def is_from_peer(self) -> bool:
-        """See `OwnServer`."""
         link = self._role.link
         return link.published.shape != self._edited_shape or link.is_saved_again
 
     def on_linked(self, link: ServerLink) -> None:
-        """See `OwnServer`."""
         self._role.on_linked(link)
 
     def on_event(self, event: failover.Event) -> None:
-        """See `OwnServer`."""
         self._role.on_event(event)
         self._publish()
 
     async def run(self) -> None:
-        """See `OwnServer`."""
         link = self._role.link
         polls = link.polls
         async with trio.open_nursery() as nursery:
@@ -61,15 +56,12 @@ class Coordinator(OwnServer):
                 self._publish()
 
     async def run_as_host(self, log: WorldLog) -> None:
-        """See `OwnServer`."""
         await self._role.hold(log, self._outlast_server)
 
     async def prepare_handover(self, successor: Player) -> None:
-        """See `OwnServer`."""
         await self._role.prepare_handover(successor)
 
     async def finish(self) -> None:
-        """See `OwnServer`."""
         await self._role.finish()
 
     async def _outlast_server(self, period: Period) -> None:

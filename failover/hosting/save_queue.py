@@ -226,13 +226,11 @@ class _SaveReply(Reply[None]):
         batch.replies[ref(self, batch.replies.pop)] = None
 
     def done(self) -> bool:
-        """See `Future`."""
         if not super().done():
             self._queue.hurry(self._batch)
         return super().done()
 
     def exception(self, timeout: float | None = None) -> BaseException | None:
-        """See `Reply`."""
         if not self.done() and timeout != 0 and threading.get_ident() == self._queue.committing_thread:
             raise UsageError(
                 "waiting for this save would block the thread that commits it; "
@@ -241,7 +239,6 @@ class _SaveReply(Reply[None]):
         return super().exception(timeout)
 
     def add_done_callback(self, fn: Callable[[Future[None]], object]) -> None:
-        """See `Reply`."""
         if not self.done():
             self._batch.with_callbacks.append(self)
         super().add_done_callback(fn)

@@ -15,13 +15,13 @@ from failover import ListedGame, UsageError
 from failover.logs import player_logger
 from failover.rooms.codes import looks_like_code
 from failover.rooms.game import Game, Player
+from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.room import Room
 from failover.rooms.rules.schema import Schema, schema_of
 from failover.rooms.saved import SavedRoom
 from failover.rooms.session import log_filter
 from failover.rooms.session.options import RoomOptions, check_option_names
 from failover.rooms.session.session import Session, open_session
-from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.rooms.threads.catch_up import CatchUp
 from failover.rooms.threads.output import guarded_output
 from failover.rooms.tryout import open_tryout_session

@@ -26,6 +26,7 @@ from failover.rooms.game import Game, GameContext, Player
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.player.link import Link, LinkState
+from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.protocol.commands import TICK_S, Tick
 from failover.rooms.protocol.play import SAVE_RECORD
 from failover.rooms.protocol.state import RoomState
@@ -36,7 +37,6 @@ from failover.rooms.rules.migration import state_digest
 from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
-from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
 from failover.worlds import OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
 from failover.worlds.declarations import RoomClock

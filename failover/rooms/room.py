@@ -27,12 +27,12 @@ from failover.rooms.player.computers import Computer, list_computers, next_host_
 from failover.rooms.player.connectivity import continue_together
 from failover.rooms.player.frame import Frame, Reader
 from failover.rooms.player.link import Link, MemberTask
+from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.player.outbox import Call
 from failover.rooms.protocol import commands
 from failover.rooms.reply import Reply
 from failover.rooms.rules.context import RESULT
 from failover.rooms.rules.schema import Schema
-from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.rooms.threads.catch_up import CatchUp
 from failover.worlds import VARIABLE_LOCK, show_clock
 from failover.worlds.annotated.conversion import Mismatch

@@ -71,11 +71,9 @@ class TerminalScreens:
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
 
     def start_screen(self, game: str, **options: Any) -> Hosting:
-        """See `Screens`."""
         return start_screen(game, title=self._title, **options)
 
     def add_overlay(self, hosting: Hosting, url: str) -> None:
-        """See `Screens`."""
         self._set_reading(False)
         self._hosting = hosting
         self._console = _SharedConsole(hosting)
@@ -90,7 +88,6 @@ class TerminalScreens:
             write("The game opens when another player has joined, or when you press Enter.")
 
     def update(self, client: LaunchedClient | None) -> bool:
-        """See `Screens`."""
         is_running = client is not None and client.is_running
         self._console.set_covered(is_running)
         is_asking = self._console.is_asking
@@ -113,7 +110,6 @@ class TerminalScreens:
         return False
 
     def close(self) -> None:
-        """See `Screens`."""
         self._set_reading(False)
         if hasattr(self, "_console"):  # unless the start screen was closed
             self._console.set_covered(False)

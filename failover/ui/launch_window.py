@@ -71,7 +71,6 @@ class WindowScreens:
         self._raise_at = math.inf
 
     def add_overlay(self, hosting: Hosting, url: str) -> None:
-        """See `Screens`."""
         self._hosting = hosting
         name = tryout_name(hosting)
         view = self._window.add_overlay(hosting, f"{self._title} · {name}" if name else self._title)
@@ -80,7 +79,6 @@ class WindowScreens:
         view.actions = (Button("browser", "Open the page again", partial(open_page, url)),) if url else ()
 
     def update(self, client: LaunchedClient | None) -> bool:
-        """See `Screens`."""
         prompt = self._hosting.prompt
         urgent = prompt if prompt is not None and prompt.is_urgent else None
         situation = urgent and (urgent.choices, self._hosting.has_ended or self._hosting.is_closed)

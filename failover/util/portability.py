@@ -7,6 +7,9 @@ import sys
 from contextlib import suppress
 from typing import BinaryIO
 
+SERVER_ARGUMENT = "--failover-server"
+"""Makes a packaged game run the module in the next argument, with the arguments after that."""
+
 if sys.platform == "win32":
     import msvcrt
 

@@ -23,8 +23,9 @@ from failover.cli.pack import licenses, working_folder
 from failover.cli.pack.servers import find_arguments
 from failover.hosting.children.command import Role, is_script, main_file, packed_name
 from failover.node.hosting import watchdog
-from failover.node.hosting.watchdog_command import PACKED_MARKER, SERVER_ARGUMENT, WATCHDOG_ARGUMENT
+from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
 from failover.ui.launch_window import TOOLKITS
+from failover.util.portability import SERVER_ARGUMENT
 from failover.util.sources import PACKED_DIGESTS, file_digest, game_files
 from failover.worlds import PACKED_DISTRIBUTIONS, describe_packed
 

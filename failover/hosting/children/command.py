@@ -13,7 +13,8 @@ from typing import Literal
 
 from failover import UsageError
 from failover.hosting.server.messages import VARIABLE
-from failover.node.hosting.watchdog_command import SERVER_ARGUMENT, is_packed, packed_executable
+from failover.node.hosting.watchdog_command import is_packed, packed_executable
+from failover.util.portability import SERVER_ARGUMENT
 from failover.util.sources import file_digest, packed_digest
 
 Role = Literal["server", "client"]

@@ -33,17 +33,14 @@ class ScriptHosting(Hosting):
 
     @property
     def address(self) -> tuple[str, int]:
-        """See `Hosting`."""
         return self._supervisor.address
 
     @property
     def has_ended(self) -> bool:
-        """See `Hosting`."""
         return bool(self._final_text or self._supervisor.ending.text)
 
     @property
     def prompt(self) -> Prompt[Reply[None]] | None:
-        """See `Hosting`."""
         prompt = super().prompt
         text = self._final_text or self._supervisor.ending.text
         if not text:
@@ -55,12 +52,10 @@ class ScriptHosting(Hosting):
 
     @property
     def survives_crash(self) -> bool:
-        """See `Hosting`."""
         return super().survives_crash and (not self._supervisor.unable or len(self._able_names()) > 1)
 
     @property
     def next_host_name(self) -> str:
-        """See `Hosting`."""
         if not self._supervisor.unable or not self.host_name:
             return super().next_host_name
         hosts = {each.player_id for each in self._room.computers if each.is_host}

@@ -115,7 +115,6 @@ class Supervisor(OwnServer):
 
     @asynccontextmanager
     async def opened(self) -> AsyncIterator[None]:
-        """See `OwnServer`."""
         self._client = ClientEnd(self._origins, self._entropy)
         self.address = self._client.address
         self._token = trio.lowlevel.current_trio_token()
@@ -131,26 +130,21 @@ class Supervisor(OwnServer):
                 self._settle()
 
     async def check_saved(self, saved: SavedWorld, *, may_predate_constants: bool) -> Loss | None:
-        """See `OwnServer`."""
         return await self._readiness.check_saved(self._process, saved, may_predate_constants=may_predate_constants)
 
     def is_from_peer(self) -> bool:
-        """See `OwnServer`."""
         return self._readiness.is_from_peer(self._role.link)
 
     def on_linked(self, link: ServerLink) -> None:
-        """See `OwnServer`."""
         self._role.on_linked(link)
         link.set_source_digest(self._process.source_digest)
 
     def on_event(self, event: failover.Event) -> None:
-        """See `OwnServer`."""
         self._role.on_event(event)
         self._publish()
         self._on_roster()
 
     async def run(self) -> None:
-        """See `OwnServer`."""
         link = self._role.link
         dialer = self._dialer = Dialer(link, self._client, self._connect_locally, self._entropy, self._changed)
         try:
@@ -167,11 +161,9 @@ class Supervisor(OwnServer):
             self._settle()
 
     async def run_as_host(self, log: WorldLog) -> None:
-        """See `OwnServer`."""
         await self._role.hold(log, self._run_period)
 
     async def prepare_handover(self, successor: Player) -> None:
-        """See `OwnServer`."""
         if problem := self.unable.get(MemberId(successor.id)):
             raise InvalidMove(problem)
         if self._server is not None:
@@ -179,7 +171,6 @@ class Supervisor(OwnServer):
         await self._role.prepare_handover(successor)
 
     async def finish(self) -> None:
-        """See `OwnServer`."""
         if self._server is not None and self._server.has_lease():
             await self._server.flush()
         with trio.move_on_after(LAGGING_S):

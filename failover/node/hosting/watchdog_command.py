@@ -13,8 +13,6 @@ import psutil
 from failover.node.hosting import watchdog
 
 WATCHDOG_ARGUMENT = "--failover-watchdog"
-SERVER_ARGUMENT = "--failover-server"
-"""Makes a packaged game run the module in the next argument, with the arguments after that."""
 PACKED_MARKER = "failover_packed"
 """An attribute of `sys` in programs from `failover pack`, which need no `freeze_support`."""
 _INTERPRETER_NAME = re.compile(r"(python|pypy)[0-9.]*[dtw]?(_d)?(\.exe)?", re.IGNORECASE)

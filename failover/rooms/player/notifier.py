@@ -5,13 +5,18 @@ from collections import deque
 from collections.abc import Callable
 from typing import Any
 
+import trio
+
 from failover.rooms.events import MoveRejected, RoomClosed, RoomEvent
 from failover.rooms.player.frame import EVENTS_MAX
 from failover.rooms.reply import Reply
 from failover.util.signals import Signal
 from failover.util.trio_tools import trio_caller
+from failover.util.worker import Worker
 
 ANNOUNCEMENTS_MAX = 16
+CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default=None)
+"""Runs the program's callbacks, if the current trio loop is a room's own."""
 
 
 class Notifier:

@@ -20,6 +20,7 @@ from failover.rooms.game import has_guests
 from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.player.connectivity import continue_when_asked
 from failover.rooms.player.link import Link
+from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.player.outbox import Call
 from failover.rooms.player.printer import print_unread
 from failover.rooms.protocol.commands import ListRoom
@@ -32,7 +33,6 @@ from failover.rooms.session.options import RoomOptions
 from failover.rooms.session.runtime import Runtime
 from failover.rooms.session.save_slot import SaveSlot
 from failover.rooms.session.way_back import WayBack
-from failover.rooms.threads.callbacks import CALLBACK_WORKER
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 
 if TYPE_CHECKING:

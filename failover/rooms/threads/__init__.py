@@ -3,6 +3,5 @@
 A room that runs in the program's trio loop uses none of this.
 
     output.py     writes the library's log records and messages in another thread
-    callbacks.py  finds the thread that runs the program's callbacks
     catch_up.py   lets the room's thread run during `poll`, if the game has kept the GIL
 """

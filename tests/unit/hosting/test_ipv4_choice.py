@@ -5,7 +5,7 @@ from ipaddress import ip_interface
 import pytest
 
 from failover import Address
-from failover.hosting.addresses import choose_address
+from failover.hosting.locator import choose_address
 from failover.net.interfaces import Networks
 
 NETWORKS = Networks(

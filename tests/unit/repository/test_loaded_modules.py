@@ -6,6 +6,7 @@ import sys
 
 import pytest
 
+from failover.util.portability import SERVER_ARGUMENT
 from tests.support.waiting import DEADLINE_S
 
 NOT_IN_A_SCRIPT = {
@@ -101,6 +102,15 @@ def loaded_by(folder, name):
 @each_script
 def test_a_script_that_runs_by_itself_loads_no_member(tmp_path, script):
     loaded = run(tmp_path, script)
+    assert "failover.hosting.server.attachment" in loaded
+    assert loaded & NOT_IN_A_SCRIPT == set()
+
+
+@pytest.mark.slow
+def test_a_script_that_a_packaged_game_runs_loads_no_member(tmp_path):
+    (tmp_path / "server.py").write_text(PLAIN_SCRIPT + REPORT.format(name="main"))
+    game = f"import sys, failover; sys.argv[1:] = [{SERVER_ARGUMENT!r}, 'server']; failover.freeze_support()"
+    loaded = run(tmp_path, game)
     assert "failover.hosting.server.attachment" in loaded
     assert loaded & NOT_IN_A_SCRIPT == set()
 

@@ -28,7 +28,7 @@ ORDERS = {
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests progress_mark salvage saved session tryout_folder tryout opening"
     " own_server local __init__",
-    "failover.hosting": "loopback save_queue world server period addresses locator availability role coordinator"
+    "failover.hosting": "loopback save_queue world server period locator availability role coordinator"
     " carrier handle children client player opening __init__",
     "failover.hosting.carrier": "packets outbox channel pipe tunnel callers origins client_end ports"
     " server_end __init__",
