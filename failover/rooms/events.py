@@ -7,14 +7,13 @@ from failover import Outage
 from failover.node.recovery.interruption import NOT_SPLIT, describe_paused_copy, describe_unverified
 
 
-class _Rewordable:
+class _WithText:
     """An event whose sentence can depend on circumstances that its fields do not show."""
 
     _text = ""
 
-    def _reword(self, text: str) -> Self:
-        if text != str(self):
-            object.__setattr__(self, "_text", text)  # the subclasses are frozen
+    def _with_text(self, text: str) -> Self:
+        object.__setattr__(self, "_text", text)  # the subclasses are frozen
         return self
 
 
@@ -27,7 +26,7 @@ class StateChanged:
 
 
 @dataclass(frozen=True)
-class PhaseChanged(_Rewordable):
+class PhaseChanged(_WithText):
     """A match has started or ended.
 
     A player who opens a room after a match has started also gets the events of that match's phases so far.
@@ -79,7 +78,7 @@ class EventsMissed:
 
 
 @dataclass(frozen=True)
-class PlayerChanged(_Rewordable):
+class PlayerChanged(_WithText):
     """Another player or spectator has joined, disconnected, reconnected or left."""
 
     change: str
@@ -137,7 +136,7 @@ class SeatMoved:
 
 
 @dataclass(frozen=True)
-class MoveRejected(_Rewordable):
+class MoveRejected:
     """One of this player's moves, or another call such as `Room.start`, has failed."""
 
     move: str
@@ -146,7 +145,7 @@ class MoveRejected(_Rewordable):
     """The message of the `InvalidMove` exception, or a description of the error."""
 
     def __str__(self) -> str:
-        return self._text or self.reason
+        return self.reason
 
 
 @dataclass(frozen=True)
@@ -184,7 +183,7 @@ class RulesDiffer:
 
 
 @dataclass(frozen=True)
-class HostMigrated(_Rewordable):
+class HostMigrated(_WithText):
     """Another computer has taken over as the host. The game continues, and no action is needed."""
 
     name: str
@@ -197,7 +196,7 @@ class HostMigrated(_Rewordable):
 
 
 @dataclass(frozen=True)
-class ReachChanged(_Rewordable):
+class ReachChanged(_WithText):
     """The room's relay has been unavailable for a few seconds, or is back. See `Room.reach`.
 
     With `port_mapping`, it also reports that the router has opened no port.
@@ -250,7 +249,7 @@ class Resumed:
 
 
 @dataclass(frozen=True)
-class Split(_Rewordable):
+class Split(_WithText):
     """Other players have their own copy of this game, and neither side can join the other without losing moves.
 
     This can follow `Room.continue_alone` or `Game.continue_after_s`, and either copy may be paused. The copies are
@@ -278,7 +277,7 @@ class Split(_Rewordable):
 
 
 @dataclass(frozen=True)
-class SplitEnded(_Rewordable):
+class SplitEnded(_WithText):
     """There is no other copy to choose: one side has joined the other, or that copy is out of reach or paused.
 
     `str(event)` says which. If the other copy responds again, `Split` is repeated.
@@ -316,20 +315,24 @@ class OutOfSync:
         return "The players' games differ. Every player should update the game."
 
 
-CLOSED_BY_PLAYER = "The room was closed."
-"""Programs compare `RoomClosed.reason` with this text to tell their own `close` from a kick, so it is fixed."""
-
-
 @dataclass(frozen=True)
-class RoomClosed(_Rewordable):
+class RoomClosed(_WithText):
     """This player is no longer in the room, for example after being kicked. No further events follow."""
 
     reason: str
     """A sentence on why this player is no longer in the room, which may continue for the others."""
+    cause: str = field(default="", compare=False, repr=False)
+    """Why the room was closed, as a value that a program can test. It is one of these strings:
+
+    - `closed`: this program has closed the room, and the saved room is kept.
+    - `left`: this program has closed or left the room, and has given up the seat.
+    - `removed`: this player was kicked, or has lost the seat in another way.
+    - `ended`: the server script has ended the game.
+    - `refused`: this player cannot enter, usually because this copy of the game does not fit the host's.
+    - `error`: the library has stopped, for example because the disk has failed.
+    """
 
     def __str__(self) -> str:
-        if self.reason == CLOSED_BY_PLAYER:
-            return self._text or "You disconnected from the room."
         return self._text or self.reason
 
 

@@ -29,7 +29,7 @@ from failover.rooms.protocol.delta import patch_untrusted
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION, version_refusal
+from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION
 from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.migration import dropped_by_host
@@ -96,11 +96,13 @@ class RoomMachine:
             return "This game has ended."
         ours = self.room.version or self._game.version
         if oldest_version != ours:
-            return version_refusal(ours, oldest_version)
+            who = "You" if oldest_version < ours else "The other players"
+            return f"{self._schema.describe_version(ours)}, and you have {oldest_version}. {who} must update."
+        noun = self._schema.noun
         if version < PROTOCOL_VERSION:
-            return "Your copy of the game has an older failover library than this room. You must update."
+            return f"Your copy of the game has an older failover library than this {noun}. You must update."
         if any(is_same_name(name, each) for each in self.room.banned):
-            return "A player with your name was removed from this room."
+            return f"A player with your name was removed from this {noun}."
         return None
 
     def refuse_join(self) -> str | None:
@@ -108,7 +110,7 @@ class RoomMachine:
         if self.room.free_screens(self._game):
             return None  # the newcomer may be a screen, so the referee decides
         # `max_members` alone would miss the players that `continue_alone` left behind, who keep their seats.
-        return self.room.refuse_player(self._game)
+        return self.room.refuse_player(self._game, self._schema.noun)
 
     # --- the StateMachine interface ---
 
@@ -223,7 +225,8 @@ class RoomMachine:
                 self._parts = bytearray(parts)
                 self._events.restore(events[0] if events else [])
             case _:
-                raise WrongVersion("The room was saved by a newer version of the game. Update the game.")
+                noun = self._schema.noun
+                raise WrongVersion(f"The {noun} was saved by a newer version of the game. Update the game.")
 
     def digest(self) -> bytes:
         """Return a hash of the encoded state."""

@@ -9,7 +9,6 @@ with the first save. The room supplies the seats, the saved games and the handli
 
 import enum
 import math
-import re
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import AsyncIterator, Callable
@@ -336,15 +335,13 @@ class _NoWorkingCopy:
 
 
 class _HostedSchema(Schema):
+    noun = "game"
+
     def qualified(self, name: str) -> str:
         return name  # the author has passed it as an argument, and has written no class
 
-    def reword(self, message: str) -> str:
-        # The receiver does this, because a refusal can come from a host with an older library.
-        message = re.sub(r"The room uses (version \d+) of the game", r"This game uses \1", message)
-        if "player named " in message:  # it quotes what the player has typed
-            return message
-        return re.sub(r"\b([Tt]he|[Tt]his|saved|New|s) room\b", r"\1 game", message)
+    def describe_version(self, version: int) -> str:
+        return f"This game uses version {version}"
 
     def new_working_copy(self) -> WorkingCopy:
         return _NoWorkingCopy()

@@ -452,7 +452,7 @@ class Room[View, Lobby = Any, Live = Any]:
                 that name. The case and spacing of a name matter only if several people have similar ones.
         """
         if not self.is_owner:
-            return self._rejected("kick", "Only the room's owner can do that.")
+            return self._rejected("kick", f"Only the {self._schema.noun}'s owner can do that.")
         player = kicking.find_player(self._frame.room, seat, self._link.id)
         witness = kicking.find_witness(self._link.member, seat)
         if witness is not None and player is not None and player.name != seat:

@@ -92,7 +92,7 @@ class ScriptHosting(Hosting):
             return []
         if ending.phase is EndPhase.FINAL and not self._room.is_closed and (text := ending.text):
             self._final_text = text
-            return [*events, RoomClosed(text)]
+            return [*events, RoomClosed(text, "ended")]
         return events
 
     def _shown_problem(self) -> HostUnavailable | None:

@@ -73,7 +73,7 @@ class Draft:
         """Return the player, bot or spectator with this id, or raise InvalidMove."""
         player = self.room.find(player_id)
         if player is None:
-            raise InvalidMove("You are not in this room.")
+            raise InvalidMove(f"You are not in this {self.schema.noun}.")
         return player
 
     def has_many_events(self) -> bool:

@@ -204,7 +204,7 @@ def _run_player_command(draft: Draft, command: PlayerCommand, player: Player) ->
 
 def _run_owner_command(draft: Draft, command: OwnerCommand, player: Player) -> object:
     if not player.is_owner:
-        raise InvalidMove("Only the room's owner can do that.")
+        raise InvalidMove(f"Only the {draft.schema.noun}'s owner can do that.")
     match command:
         case commands.Start():
             _require_no_match(draft)

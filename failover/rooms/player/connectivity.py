@@ -154,12 +154,12 @@ class Connectivity:
         was_split = bool(self.split)
         self._set_status(status)
         if was_split and not self.split:
-            self._notifier.announce(SplitEnded()._reword(self._describe_split_end(event)))
+            self._notifier.announce(SplitEnded()._with_text(self._describe_split_end(event)))
         match event:
             case failover.HostChanged():
                 self._latest_host = event
                 if event.is_for_fitness:
-                    self._notifier.notify(HostMigrated(event.name, event.cause)._reword(str(event)))
+                    self._notifier.notify(HostMigrated(event.name, event.cause)._with_text(str(event)))
                 elif event.cause != "founded":
                     self._notifier.notify(HostMigrated(event.name, event.cause))
             case failover.StateDiverged() if not self._is_out_of_sync:
@@ -312,7 +312,7 @@ class Connectivity:
         others = tuple(each.name for each in self.split)
         event = Split(others, can_rejoin=self.status.can_rejoin, is_verified=self.split[0].is_verified)
         if self.status.has_other_ended:
-            return event._reword(f"The game has split: {', '.join(others)} continued separately. {OTHER_ENDED}")
+            return event._with_text(f"The game has split: {', '.join(others)} continued separately. {OTHER_ENDED}")
         return event
 
 

@@ -37,8 +37,9 @@ TICKET_HINTS = {
 class RoomInvitation:
     """The room's latest code and ticket. They outlast the member, and any thread may read them."""
 
-    def __init__(self, game: Game[Any], notifier: Notifier) -> None:
+    def __init__(self, game: Game[Any], noun: str, notifier: Notifier) -> None:
         self._game = game
+        self._noun = noun
         self._notifier = notifier
         self.code = ""
         self.ticket = ""
@@ -142,7 +143,7 @@ class RoomInvitation:
             return
         if problem != self.mapping_problem:
             self.mapping_problem = problem
-            self._notifier.notify(ReachChanged("lan", problem)._reword(problem) if problem else None)
+            self._notifier.notify(ReachChanged("lan", problem)._with_text(problem) if problem else None)
 
     def _update_reach(self, member: Member[RoomView]) -> None:
         if not self.ticket:
@@ -163,6 +164,6 @@ class RoomInvitation:
     def _title(self, room: RoomState) -> str:
         owner = next((each.name[:TITLE_NAME_MAX].strip() for each in room.people if each.is_owner), None)
         if not owner:
-            return self._notifier.reword("New room")
+            return f"New {self._noun}"
         seated = sum(not each.has_left for each in room.players)
-        return owner + self._notifier.reword(f"'s room ({seated}/{self._game.max_players})")
+        return f"{owner}'s {self._noun} ({seated}/{self._game.max_players})"

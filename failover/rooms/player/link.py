@@ -24,7 +24,7 @@ from failover import (
     WrongVersion,
 )
 from failover.node.member_internals import MemberInternals
-from failover.rooms.events import MovesDiscarded
+from failover.rooms.events import MovesDiscarded, RoomClosed
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.copies import Copies
@@ -84,9 +84,10 @@ class Link:
         plays: bool = True,
         continue_after_s: float | None = None,
     ) -> None:
-        self.notifier = Notifier(schema.reword)
+        self.notifier = Notifier()
         self.outbox = Outbox(self.notifier)
         self.inbox = Inbox()
+        self._noun = schema.noun
         self.publisher = Publisher(schema, self.notifier, clock)
         self.streamed = StreamedStates()
         self.is_closing = False
@@ -97,7 +98,7 @@ class Link:
         self.live = LiveValues(self.notifier.run_soon, self.copies.on_message, is_streamed=schema.is_streamed)
         self.crash_warning = CrashWarning(self.notifier)
         self.connectivity = Connectivity(self.notifier, self.crash_warning, continue_after_s)
-        self.invitation = RoomInvitation(schema.game, self.notifier)
+        self.invitation = RoomInvitation(schema.game, schema.noun, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
         self.seat_requests = SeatRequests()
         self.call_counts: Counter[str] = Counter()
@@ -144,9 +145,8 @@ class Link:
             if self.notifier.is_closed:
                 reply.set_exception(Closed(f"the room is closed, so {name} had no effect"))
             elif self.state is LinkState.DETACHED:
-                self.notifier.reject(
-                    name, reply, InvalidMove("The room is reconnecting. Try again in a few seconds.")
-                )
+                reason = f"The {self._noun} is reconnecting. Try again in a few seconds."
+                self.notifier.reject(name, reply, InvalidMove(reason))
             else:
                 self._nursery.start_soon(self._run_task, name, task, reply)
 
@@ -227,10 +227,10 @@ class Link:
             )
         )
 
-    def close(self, reason: str, *, is_requested: bool) -> list[str]:
-        """Emit `RoomClosed` unless that has been done, and fail the pending calls. Return their names."""
+    def close(self, event: RoomClosed, *, is_requested: bool) -> list[str]:
+        """Emit `event` unless the room is already closed, and fail the pending calls. Return their names."""
         self.outbox.abandon_request()
-        self.notifier.close(reason, is_requested=is_requested)
+        self.notifier.close(event, is_requested=is_requested)
         unsent = self.outbox.fail_all()
         self.notifier.notify()
         return unsent

@@ -22,9 +22,7 @@ CALLBACK_WORKER = trio.lowlevel.RunVar[Worker | None]("callback worker", default
 class Notifier:
     """All parts of a `Link` share one notifier, so a task can wait for a condition on several of them."""
 
-    def __init__(self, reword: Callable[[str], str]) -> None:
-        self.reword = reword
-        """See `Schema.reword`."""
+    def __init__(self) -> None:
         self.run_soon = trio_caller()
         """Lets any thread run a callback in the member's trio loop."""
         self.changed = Signal()
@@ -61,8 +59,6 @@ class Notifier:
 
     def queue(self, event: RoomEvent) -> None:
         """Queue an event for the next poll, without waking anything."""
-        if isinstance(event, MoveRejected | RoomClosed):  # programs may compare `reason`, so that stays
-            event._reword(self.reword(str(event)))
         self._events.append(event)
 
     def reject(self, name: str, reply: Reply[Any], error: Exception) -> None:
@@ -111,10 +107,9 @@ class Notifier:
         while not condition() and not self.is_closed:
             await self.changed.wait()
 
-    def close(self, reason: str, *, is_requested: bool) -> None:
-        """Queue `RoomClosed`, unless that has been done. The caller must then call `notify`."""
+    def close(self, event: RoomClosed, *, is_requested: bool) -> None:
+        """Queue `event`, unless the room is already closed. The caller must then call `notify`."""
         if not self.is_closed:
-            event = RoomClosed(reason)
             self.closed_from_outside = None if is_requested else event
             self._queue_for_screen(event)  # first, so that a reader that sees `is_closed` gets the event
             self.is_closed = True

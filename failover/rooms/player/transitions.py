@@ -30,7 +30,7 @@ def events_between(
         yield PhaseChanged("playing")
     elif is_new_match:  # this player has just opened the room
         text = "The match is in progress." if after.phase == "playing" else "A match started before you arrived."
-        yield PhaseChanged("playing")._reword(text)
+        yield PhaseChanged("playing")._with_text(text)
     if me in after.refusals and (is_new_match or me not in before.refusals):
         yield MoveRejected("on_join", after.refusals[me])
     if after.start_refusal not in ("", before.start_refusal):
@@ -47,7 +47,7 @@ def _player_changed(
         object.__setattr__(event, "_is_earlier", True)
     is_namesake = receiver is not None and receiver.name.casefold() == player.name.casefold()
     subject = f"Another player named {player.name}" if is_namesake else player.name
-    return event._reword(f"{subject} {verb or change}.")
+    return event._with_text(f"{subject} {verb or change}.")
 
 
 def _others(room: RoomState, me: bytes) -> dict[bytes, Player]:

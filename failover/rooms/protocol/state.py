@@ -396,11 +396,11 @@ class RoomState:
         watching = sum(each.is_connected and each not in holders for each in self.people) - len(self.screens(game))
         return len(self.people) + max(0, self.free_seats(game) + game.max_spectators - watching)
 
-    def refuse_player(self, game: Game[Any]) -> str | None:
+    def refuse_player(self, game: Game[Any], noun: str = "room") -> str | None:
         """Return why there is no place for a newcomer other than a screen, or None."""
         if self.phase == "playing" and not game.join_in_progress and not game.max_spectators:
             return "The match has already started."
-        return "The room is full." if len(self.people) >= self.capacity(game) else None
+        return f"The {noun} is full." if len(self.people) >= self.capacity(game) else None
 
 
 ROOM = Converter(RoomState, "room")

@@ -21,9 +21,3 @@ EXTENDED_VERSION = 65_534
 """Does the same if `RoomState.is_extended`. A host with failover 0.7.0 drops the fields that its types lack."""
 OWN_SERVER_SUFFIX = "+hosting"
 """Ends the id of a game with its own server. The rules of a room with the same id must not run on its saves."""
-
-
-def version_refusal(room_version: int, joiner_version: int) -> str:
-    """Return the sentence for a joiner who has another `Game.version` than the room."""
-    who = "You" if joiner_version < room_version else "The other players"
-    return f"The room uses version {room_version} of the game, and you have {joiner_version}. {who} must update."

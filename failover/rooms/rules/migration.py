@@ -218,7 +218,7 @@ def check_readable(
         is_from_peer: See `SavedWorld.is_from_peer`.
     """
     version = schema.game.version
-    versions = f"The room uses version {room.version} of the game, but this computer has version {version}."
+    versions = f"{schema.describe_version(room.version)}, but this computer has version {version}."
     if room.version > version:
         raise WrongVersion(f"{versions} Update the game.")
     if 0 < room.version < version and not allows_older:
@@ -229,7 +229,7 @@ def check_readable(
         _calls(schema, room).check()
     except Mismatch as error:
         if not allows_older:
-            raise _differs_from_host(error) from None
+            raise _differs_from_host(schema, error) from None
         raise WrongVersion(
             f"A running timer does not fit version {version} of the game: {error}. Keep the earlier type of that "
             "parameter, or open the room once with the rules that it was played with. The saved game is unchanged."
@@ -245,12 +245,12 @@ def check_contents(
     for part in _parts(schema, room, is_from_peer=is_from_peer):
         if not part.is_current and not _needs_migrate(schema, room, part):
             if part.name == "state":
-                _check_pygame(room)
+                _check_pygame(schema, room)
             try:
                 part.load(room, on_drop=dropped.append)
             except Mismatch as error:
                 if not allows_older:
-                    raise _differs_from_host(error) from None
+                    raise _differs_from_host(schema, error) from None
                 raise _misfit(schema, room, part, error) from None
     return dropped
 
@@ -260,7 +260,7 @@ def load_for_player(schema: Schema, room: RoomState, cache: StaticCache | None =
     try:
         return schema.load_world(room, cache=cache)
     except Mismatch as error:
-        raise _differs_from_host(error) from error
+        raise _differs_from_host(schema, error) from error
 
 
 def _check_server_kind(schema: Schema, room: RoomState) -> None:
@@ -280,19 +280,19 @@ def _check_server_kind(schema: Schema, room: RoomState) -> None:
         )
 
 
-def _check_pygame(room: RoomState) -> None:
+def _check_pygame(schema: Schema, room: RoomState) -> None:
     if saved_world(room).needs_pygame_ce():
         raise WrongVersion(
-            "The room uses pygame-ce, but this computer has pygame, whose objects differ. Run "
+            f"The {schema.noun} uses pygame-ce, but this computer has pygame, whose objects differ. Run "
             "`pip uninstall pygame`, and then `pip install pygame-ce`."
         )
 
 
-def _differs_from_host(error: Mismatch) -> WrongVersion:
+def _differs_from_host(schema: Schema, error: Mismatch) -> WrongVersion:
     problem = str(error).partition("; ")[0]  # the rest explains to the author how to convert a saved room
     return WrongVersion(
-        f"This computer's copy of the game does not fit the room: {problem}. Install the same release of the game "
-        "and its libraries as the other players, and join again."
+        f"This computer's copy of the game does not fit the {schema.noun}: {problem}. Install the same release of "
+        "the game and its libraries as the other players, and join again."
     )
 
 

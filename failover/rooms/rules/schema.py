@@ -143,6 +143,9 @@ class Schema:
         explain_misfit: Words the error for a saved state that does not fit, given its version and the problem.
     """
 
+    noun = "room"
+    """What the players' messages call the room. The players of a game with its own server know no rooms."""
+
     shows_world = True
     """Whether the players read anything that changes with `WORLD_FIELDS`."""
 
@@ -211,9 +214,9 @@ class Schema:
         """Return the name of one of the game's methods, with its class."""
         return f"{type(self.game).__name__}.{name}"
 
-    def reword(self, message: str) -> str:
-        """Return one of the library's messages in the terms that this game's players know."""
-        return message
+    def describe_version(self, version: int) -> str:
+        """Return the start of a sentence that states the room's `Game.version`."""
+        return f"The room uses version {version} of the game"
 
     def new_working_copy(self) -> WorkingCopy:
         """Return what holds the game's objects for one period as host."""

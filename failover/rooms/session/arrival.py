@@ -58,6 +58,7 @@ class Arrival:
         self._seatless = seatless
         self._stack = stack
         self._options = options
+        self._noun = options.schema.noun
         self._link = link
         self._game = type(options.schema.game)
 
@@ -72,7 +73,7 @@ class Arrival:
 
     async def _resume(self, room: SavedRoom) -> Opened:
         if not room.path.exists():
-            raise failover.StorageMissing("the saved room has been deleted; call saved_rooms() again")
+            raise failover.StorageMissing(f"the saved {self._noun} has been deleted; call saved_rooms() again")
         if saved.archive_of(room) is not None:  # one that cannot be resumed must stay an archive
             await self._check_saved(room.path)
         path = saved.unarchived(self._game, room)
@@ -117,7 +118,7 @@ class Arrival:
             if not saved_codes:
                 raise
             raise failover.Unreachable(
-                f"{str(error).rstrip('.')}. To resume your last saved room instead, use {saved_codes[0]}.",
+                f"{str(error).rstrip('.')}. To resume your last saved {self._noun} instead, use {saved_codes[0]}.",
                 cause=error.cause,
                 player_text=f"{error.player_text} To resume your last saved game instead, use {saved_codes[0]}.",
             ) from None
@@ -160,7 +161,7 @@ class Arrival:
 
     async def _replace_damaged(self, path: Path, summary: Summary, code: str) -> Opened:
         """Join the game to which a code or ticket leads, in the seat of a saved room whose file is damaged."""
-        problem = f"{_describe(summary)} is damaged. Its file is kept as {path}."
+        problem = f"{_describe(summary, self._noun)} is damaged. Its file is kept as {path}."
         if progress_mark.is_rolled_back(path):
             problem += " An earlier copy, without the latest moves, is among all saved games."
         if summary.has_peers is False:
@@ -225,7 +226,7 @@ class Arrival:
         return Opened(member, self._new_slot(member, path, summary, ticket), was_saved=False, ticket=ticket)
 
     async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
-        room = _describe(summary)
+        room = _describe(summary, self._noun)
         if summary.version > self._game.version:
             raise failover.WrongVersion(
                 f"{room} was last played with version {summary.version} of the game, but this is version "
@@ -248,8 +249,8 @@ class Arrival:
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
         except StorageInUse as error:
             raise StorageInUse(
-                f"This room is already open on this computer, as {summary.name}. Switch to that game, close it "
-                "first, or play under another name."
+                f"This {self._noun} is already open on this computer, as {summary.name}. Switch to that game, "
+                "close it first, or play under another name."
             ) from error
         except StorageCopied as error:
             raise StorageCopied(
@@ -292,8 +293,8 @@ class Arrival:
         return SaveSlot(path, summary, self._link, self._options)
 
 
-def _describe(summary: Summary) -> str:
-    return f"{summary.name}'s saved room {summary.code}".strip()
+def _describe(summary: Summary, noun: str) -> str:
+    return f"{summary.name}'s saved {noun} {summary.code}".strip()
 
 
 def _newcomer_name(typed: object) -> str:

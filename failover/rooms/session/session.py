@@ -15,7 +15,7 @@ from failover import Member, Superseded
 from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
 from failover.rooms import progress_mark
-from failover.rooms.events import CLOSED_BY_PLAYER, MoveRejected
+from failover.rooms.events import MoveRejected, RoomClosed
 from failover.rooms.game import has_guests
 from failover.rooms.host.stragglers import Stragglers
 from failover.rooms.player.connectivity import continue_when_asked
@@ -64,10 +64,19 @@ class SessionState(enum.Enum):
     """The member has learned that it is no longer in the cluster. The saved room is archived."""
 
 
-_CLOSING_REASONS = {
-    SessionState.LEFT: "You left the room.",
-    SessionState.REMOVED: "You were removed from the room.",
-}
+def _closed_event(state: SessionState, noun: str) -> RoomClosed:
+    """Return the event for a session that ends without an error.
+
+    Events compare by `reason`, so that is the same in a game with its own server.
+    """
+    match state:
+        case SessionState.LEFT:
+            return RoomClosed("You left the room.", "left")._with_text(f"You left the {noun}.")
+        case SessionState.REMOVED:
+            event = RoomClosed("You were removed from the room.", "removed")
+            return event._with_text(f"You were removed from the {noun}.")
+        case _:
+            return RoomClosed("The room was closed.", "closed")._with_text(f"You disconnected from the {noun}.")
 
 
 @ki_protected
@@ -94,11 +103,6 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
             await session.wait_for_invitations()
             if session.link.misfit is not None:
                 raise session.link.misfit
-        except failover.FailoverError as error:
-            if options.schema.reword(str(error)) != str(error):
-                error.args = (options.schema.reword(str(error)),)
-            raise
-        else:
             session.slot.update()
             nursery.start_soon(print_unread, session.link.notifier, options.runtime.print_line)
             yield session
@@ -120,6 +124,7 @@ class Session:
             setting = schema.qualified("max_spectators")
             raise failover.UsageError(f"plays=False needs a place for a spectator; set {setting}")
         self._options = options
+        self._noun = schema.noun
         self._nursery = nursery
         self._gateway = _new_gateway(options)
         continue_after_s = schema.game.continue_after_s if options.runtime.may_fork else None
@@ -184,22 +189,22 @@ class Session:
 
     async def _run(self, task_status: trio.TaskStatus[None]) -> None:
         log_filter.filter_below(trio.lowlevel.current_task())
-        reason = CLOSED_BY_PLAYER
+        closed = _closed_event(self.state, self._noun)
         try:
             await self._run_members(task_status)
             if not self._close_requested.is_set():
                 self.state = SessionState.REMOVED
-            reason = _CLOSING_REASONS.get(self.state, reason)
+            closed = _closed_event(self.state, self._noun)
         except Exception as error:
             is_expected = isinstance(error, failover.FailoverError) or error is self._stopped_by
             if self.state is SessionState.ARRIVING or not is_expected:
                 raise
             cause = error.__cause__ if isinstance(error, failover.MachineFailed) else None
-            reason = self._options.schema.reword(f"The room was closed by an error: {cause or error}")
-            self._options.runtime.log_problem(logging.ERROR, reason, cause)
+            closed = RoomClosed(f"The {self._noun} was closed by an error: {cause or error}", "error")
+            self._options.runtime.log_problem(logging.ERROR, closed.reason, cause)
         finally:
             self._settle_saved_room()
-            self._close_link(reason)
+            self._close_link(closed)
             self._has_ended.set()
 
     async def _run_members(self, task_status: trio.TaskStatus[None]) -> None:
@@ -221,15 +226,16 @@ class Session:
             await failover.run_member(open_next, self._serve, self._on_event)  # this reopens to rejoin
 
     async def _arrive(self, stack: AsyncExitStack) -> Member[RoomView]:
+        no_seat = f"You are no longer in this {self._noun}."
         try:
             opened = await Arrival(stack, self._options, self.link, [each.path for each in self._seatless]).open()
         except failover.Unreachable as error:
             if self._seatless:
-                raise failover.NotAdmitted("You are no longer in this room. Ask for a new code.") from error
+                raise failover.NotAdmitted(f"{no_seat} Ask for a new code.") from error
             raise
         except failover.NotAdmitted as error:
             if self._seatless:
-                raise failover.NotAdmitted(f"You are no longer in this room. {error}") from error
+                raise failover.NotAdmitted(f"{no_seat} {error}") from error
             raise
         self.slot = opened.slot
         self._was_saved = opened.was_saved
@@ -247,7 +253,8 @@ class Session:
             if not slot.path.exists():
                 self.slot.update(slot.summary.keys)  # these codes would otherwise lead to a dead end
         reason = (
-            "You were removed from this room, so you have joined as a new player. Your old game is still saved."
+            f"You were removed from this {self._noun}, so you have joined as a new player. "
+            "Your old game is still saved."
         )
         self.link.notifier.announce(MoveRejected("rejoin", reason))
 
@@ -288,7 +295,7 @@ class Session:
     async def _run_link(self) -> None:
         await self.link.run()
         if self.link.misfit is not None:
-            self._close_link(str(self.link.misfit))
+            self._close_link(RoomClosed(str(self.link.misfit), "refused"))
             self._close_requested.set()
 
     async def _depart(self, member: Member[RoomView]) -> None:
@@ -318,8 +325,8 @@ class Session:
                 return
             await trio.sleep(CALLBACK_POLL_S)
 
-    def _close_link(self, reason: str) -> None:
-        if unsent := self.link.close(reason, is_requested=self._close_requested.is_set()):
+    def _close_link(self, event: RoomClosed) -> None:
+        if unsent := self.link.close(event, is_requested=self._close_requested.is_set()):
             message = f"the game was closed before these could be sent: {', '.join(unsent)}"
             self._options.runtime.log_problem(logging.WARNING, message)
 

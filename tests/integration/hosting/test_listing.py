@@ -6,6 +6,7 @@ import trio
 from failover import NotAdmitted, StorageInUse
 from failover.hosting import saved_games
 from failover.rooms import InvalidMove, MoveRejected, RoomClosed
+from failover.rooms.machine import RoomMachine
 from failover.rooms.own_server import game_class
 from tests.integration.hosting.support.programs import GAME_ID, host_among
 from tests.support.waiting import until
@@ -66,7 +67,7 @@ async def test_refusals_and_a_kick_speak_of_a_game(arena):
         await arena.open("Dev", code, version=2)
     with pytest.raises(StorageInUse, match=r"^This game is already open .* or play under another name\.$"):
         await arena.open("Ben", code)
-    with pytest.raises(InvalidMove):
+    with pytest.raises(InvalidMove, match="Only the game's owner"):
         await ben.hosting.kick("Ada")
     with pytest.raises(InvalidMove):
         await ada.hosting.kick("the room")
@@ -77,5 +78,18 @@ async def test_refusals_and_a_kick_speak_of_a_game(arena):
     events = ben.seen(MoveRejected, RoomClosed)
     assert list(map(str, events)) == ["Only the game's owner can do that.", "You were removed from the game."]
     assert events[1].reason == "You were removed from the room."  # released programs may compare this
+    assert events[1].cause == "removed"
     await cyn.laptop.close()
     assert [each.players for each in saved_games(GAME_ID)] == [("Ada", "Cyn")] * 2
+
+
+async def test_an_error_closes_the_game_and_its_own_words_are_kept(arena, monkeypatch):
+    def fail(*arguments):
+        raise ValueError("no door in the room")
+
+    (ada,) = await arena.gather(1)
+    await ada.save("world")
+    monkeypatch.setattr(RoomMachine, "apply", fail)
+    ada.hosting.save("changed", ada.epoch)
+    (closed,) = await until(lambda: ada.seen(RoomClosed))
+    assert (closed.cause, str(closed)) == ("error", "The game was closed by an error: no door in the room")

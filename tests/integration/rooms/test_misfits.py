@@ -46,6 +46,7 @@ async def start(party, game, other_game):
 async def closing_reason(laptop):
     await laptop.until(lambda room: (room.view, room.is_closed)[1])
     (closed,) = laptop.seen(RoomClosed)
+    assert closed.cause == "refused"
     assert "same release" in closed.reason and "migrat" not in closed.reason
     return closed.reason
 

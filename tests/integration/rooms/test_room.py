@@ -211,6 +211,7 @@ async def test_a_kicked_player_is_informed_and_the_code_changes(party):
     await ada.room.kick(2)
     await cyn.until(lambda room: room.is_closed)
     assert cyn.seen(RoomClosed) == [RoomClosed("You were removed from the room.")]
+    assert cyn.seen(RoomClosed)[0].cause == "removed"
     await cyn.close()
     assert cyn.room.prompt == Prompt("You were removed from the room.", (), seconds_left=None, is_urgent=True)
     with pytest.raises(Closed):
@@ -358,3 +359,4 @@ async def test_the_event_iterator_ends_when_the_room_is_closed(party, nursery):
     await ben.close()
     await until(lambda: events)
     assert events[:2] + events[-1:] == [PhaseChanged("over"), StateChanged(), RoomClosed("You left the room.")]
+    assert events[-1].cause == "left"

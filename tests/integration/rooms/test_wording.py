@@ -18,6 +18,7 @@ async def test_a_player_quits_and_returns_to_a_match_that_goes_on(party):
     await cyn.close()
     assert texts(cyn, RoomClosed) == ["You disconnected from the room."]
     assert cyn.seen(RoomClosed) == [RoomClosed("The room was closed.")]
+    assert cyn.seen(RoomClosed)[0].cause == "closed"
     cyn = await party.open(Diary, "Cyn", ada.room.code)
     await cyn.until(lambda room: room.phase == "playing")
     assert texts(cyn, PhaseChanged) == ["The match is in progress."]

@@ -24,6 +24,8 @@ def follow(hosting):
     while not hosting.is_closed:
         for event in hosting.poll(timeout=0.05):
             report(type(event).__name__, event)
+            if getattr(event, "cause", "") == "ended":
+                report("cause", "ended")
         prompt = hosting.prompt and hosting.prompt.text
         if prompt != shown:
             shown = prompt

@@ -16,6 +16,7 @@ def game(relaxed_timing):
 
 def expect_end(player, text="Ada wins."):
     player.expect(f"RoomClosed: {text}")
+    player.expect("cause: ended")
     status = player.status()
     assert (status["prompt"], status["is_closed"]) == (text, True)
     assert "Traceback" not in player.output
