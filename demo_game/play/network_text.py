@@ -28,21 +28,19 @@ TWO_UNPROTECTED = (
 )
 """Shown if one of the two has no watchdog."""
 
-_RELAY_PROBLEMS = (
-    ("did not accept the access key", "the relay rejected the access key", "Ask its owner for the key."),
-    ("is full", "the relay is full", "Try again later."),
-    ("has too many players", "the relay has too many players from this network", "Try again later."),
-    ("refused this computer", "the relay refused this computer", "Ask its owner."),
-    ("cannot resolve the relay", "the relay was not found", "Check its name and your internet connection."),
-    ("does not respond", "the relay is not responding", "Check its name, and ask its owner if it is running."),
-)
-"""Each entry is a phrase from the library's message, the cause in a player's words, and the remedy."""
+_RELAY_PROBLEMS = {
+    "access key": ("the relay rejected the access key", "Ask its owner for the key."),
+    "full": ("the relay is full", "Try again later."),
+    "network quota": ("the relay has too many players from this network", "Try again later."),
+    "refused": ("the relay refused this computer", "Ask its owner."),
+    "unresolved": ("the relay was not found", "Check its name and your internet connection."),
+    "unresponsive": ("the relay is not responding", "Check its name, and ask its owner if it is running."),
+}
 
 
-def relay_problem(message: str) -> tuple[str, str] | None:
-    """Return the cause and the remedy if a message from the library reports a problem with the relay."""
-    found = ((cause, remedy) for phrase, cause, remedy in _RELAY_PROBLEMS if phrase in message)
-    return next(found, None) if "the relay " in message else None
+def relay_problem(relay: failover.RelayStatus) -> tuple[str, str]:
+    """Return why the relay is not connected and the remedy, in a player's words."""
+    return _RELAY_PROBLEMS.get(relay.cause, (relay.problem, ""))
 
 
 def code_reach(relay: failover.RelayStatus | None, how: str, *, maps_port: bool = False) -> str:
@@ -53,7 +51,7 @@ def code_reach(relay: failover.RelayStatus | None, how: str, *, maps_port: bool 
         return f"Works on this network only. To play over the internet, set a relay {how} and host a new game."
     if relay.is_connected:
         return f"Works over the internet, for friends who set the relay {relay.name}."
-    cause, remedy = relay_problem(relay.problem) or (relay.problem, "")
+    cause, remedy = relay_problem(relay)
     return f"Works only on this network right now: {cause}. {remedy}".rstrip()
 
 

@@ -83,7 +83,7 @@ def relay_state(relay: failover.RelayStatus | None) -> str:
     if relay is None:
         return "No relay. Codes work on this network only."
     if not relay.is_connected:
-        cause, remedy = relay_problem(relay.problem) or (relay.problem, "")
+        cause, remedy = relay_problem(relay)
         return f"Not connected to {relay.name}: {cause}. {remedy}".rstrip()
     ping = f" · {relay.round_trip_ms:.0f} ms ping" if relay.round_trip_ms is not None else ""
     return f"Relay {relay.name} · connected{ping}"

@@ -27,11 +27,19 @@ PROBE_S, IN_USE_S = 1.0, 2.0
 """For `IN_USE_S` seconds after forwarded traffic, the client pings the relay after `PROBE_S` idle seconds."""
 UNANSWERED_MAX = 3
 TAKEN_RETRY_S = 5.0
-_REFUSALS = {
-    Refusal.ACCESS_KEY: "did not accept the access key; name the relay as KEY@HOST, with its operator's key",
-    Refusal.FULL: "is full; try again later, or use another relay",
-    Refusal.NETWORK_QUOTA: "has too many players from this network; try again later, or use another relay",
+_REFUSALS: dict[int, tuple[str, str]] = {
+    Refusal.ACCESS_KEY: (
+        "access key",
+        "did not accept the access key; name the relay as KEY@HOST, with its operator's key",
+    ),
+    Refusal.FULL: ("full", "is full; try again later, or use another relay"),
+    Refusal.NETWORK_QUOTA: (
+        "network quota",
+        "has too many players from this network; try again later, or use another relay",
+    ),
 }
+"""The `cause` of each refusal, and the end of the sentence for `problem`."""
+_OTHER_REFUSAL = ("refused", "refused this computer; ask its operator")
 
 
 @mutable
@@ -91,6 +99,7 @@ class RelayClient:
         """For each slot that the relay has responded about, whether this client's claim holds."""
         self.refusal = ""
         """Why the relay refused the latest registration, as the end of a sentence, or ""."""
+        self._refusal_cause = ""
         self.public_address: Address | None = None
         """This client's address as the relay last saw it."""
         self.round_trip_s: float | None = None
@@ -106,6 +115,15 @@ class RelayClient:
     def is_registered(self) -> bool:
         """Whether the relay knows this client and is responding."""
         return self._session is not None
+
+    @property
+    def cause(self) -> str:
+        """The kind of `problem`. `RelayStatus.cause` lists the values."""
+        if self._session is not None:
+            return ""
+        if self.refusal:
+            return self._refusal_cause
+        return "unresponsive" if self._addresses else "unresolved"
 
     @property
     def problem(self) -> str:
@@ -279,8 +297,7 @@ class RelayClient:
         elif kind == protocol.WELCOME and registration.request:
             self._on_welcome(registration, fields, now)
         elif kind == protocol.REFUSED and registration.request:
-            reasons = (text for reason, text in _REFUSALS.items() if reason == fields[1][0])
-            self.refusal = next(reasons, "refused this computer; ask its operator")
+            self._refusal_cause, self.refusal = _REFUSALS.get(fields[1][0], _OTHER_REFUSAL)
             registration.request, registration.retry_at = b"", now + REFUSED_RETRY_S
         else:
             raise MalformedBytes("unexpected")

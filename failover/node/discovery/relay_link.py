@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NoReturn
 
 import trio
@@ -40,6 +40,12 @@ class RelayStatus:
     """The member's address as the relay last saw it, or "" if the relay has never responded."""
     round_trip_ms: float | None
     """The latest round-trip time to the relay in milliseconds, or None until it has been measured."""
+    cause: str = field(default="", compare=False)
+    """The kind of `problem`, as a value that a program can test, or "" if the member is connected.
+
+    It is `unresolved` if the relay's name was not found, and `unresponsive` if the relay does not respond. If the
+    relay has refused this member, it is `access key`, `full`, `network quota`, or else `refused`.
+    """
 
 
 @ki_protected
@@ -77,7 +83,8 @@ class RelayLink:
             return None
         round_trip_ms = None if client.round_trip_s is None else client.round_trip_s * 1_000
         problem = client.problem
-        return RelayStatus(str(client.name), not problem, problem, str(client.public_address or ""), round_trip_ms)
+        address = str(client.public_address or "")
+        return RelayStatus(str(client.name), not problem, problem, address, round_trip_ms, client.cause)
 
     @asynccontextmanager
     async def reserve_slot(self) -> AsyncIterator[bytes | None]:

@@ -180,6 +180,7 @@ async def test_an_internet_code_works_on_the_lan_without_the_relay(world, lan, c
     await world.open(ticket=code[5:])
     await trio.sleep(10)
     assert "does not respond" in ada.member.status().relay.problem
+    assert ada.member.status().relay.cause == "unresponsive"
     assert "players in other homes may be unable to connect" in caplog.text
 
 

@@ -54,7 +54,7 @@ from failover.node.recovery.pauses.countdown import Wait
 
 TICKET = "failover1-" + "K7QF3MDA22XYQZ5A" * 16
 RELAY = failover.RelayStatus("relay.example.org:7790", True, "", "203.0.113.9:50123", 23.4)
-RELAY_DOWN = replace(RELAY, is_connected=False, problem="the relay relay.example.org:7790 does not respond; check")
+RELAY_DOWN = replace(RELAY, is_connected=False, problem="no response", cause="unresponsive")
 LONG = "Wilhelmina Aurelia von Württemberg"[:32]
 NAMES = ("Ada", "Björn", "Chloé", "Дмитрий", "Ελευθερία Παπαδοπούλου του Νίκου", LONG, "W" * 32, "שרה אברהם")
 PLAIN = ("Ada", "Björn", "Chloé", "Dmitri", "Eve", "Farid", "Grace", "Hana")

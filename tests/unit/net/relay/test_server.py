@@ -86,6 +86,7 @@ def test_an_access_key_keeps_other_games_out(typed, is_accepted):
     ada = world.add(access_key=names.access_key_of(typed))
     assert ada.is_registered == is_accepted == (world.server.client_count == 1)
     assert is_accepted or "access key" in ada.problem
+    assert ada.cause == ("" if is_accepted else "access key")
 
 
 def test_a_relay_without_an_access_key_accepts_a_client_that_has_one():
@@ -99,6 +100,7 @@ def test_the_number_of_clients_is_limited_per_network_and_in_total():
     assert "too many players from this network" in crowd[2].problem
     others = [world.add() for _ in range(3)]
     assert "is full" in others[2].problem
+    assert (crowd[2].cause, others[2].cause) == ("network quota", "full")
     crowd[0].address = Address(crowd[0].address.ip, 9999)  # a client can replace its own session on a full relay
     crowd[0].forward(b"", b"x" * 12, world.now)
     world.run()

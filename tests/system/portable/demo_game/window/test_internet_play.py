@@ -161,7 +161,7 @@ def relay_client(*, refusal="", addresses=("x",), is_registered=False):
         (no_response("10.0.0.2", relay=relay_client(addresses=())), "relay_unavailable", "check its spelling"),
         *(
             (no_response("10.0.0.2", relay=relay_client(refusal=each)), "relay_unavailable", each)
-            for each in _REFUSALS.values()
+            for _, each in _REFUSALS.values()
         ),
     ],
     ids=lambda value: str(value)[-24:],
@@ -207,7 +207,7 @@ def test_with_port_mapping_the_lobby_offers_the_ticket_instead_of_a_relay(tmp_pa
 
 
 def test_an_unknown_relay_problem_is_shown_as_it_is():
-    assert code_reach(replace(RELAY_DOWN, problem="it is new"), "").endswith("right now: it is new.")
+    assert code_reach(replace(RELAY_DOWN, problem="it is new", cause="new"), "").endswith("right now: it is new.")
 
 
 @pytest.mark.parametrize(
