@@ -17,7 +17,7 @@ def room_of(program):
     return program.hosting._room._link.member.state.room
 
 
-async def test_a_save_has_the_same_log_entry_as_under_release_d18da787(arena, monkeypatch):
+async def test_a_save_has_the_log_entry_that_0_7_0_writes_under_protocol_4(arena, monkeypatch):
     (ada,) = await arena.gather(1)
     digest = hashlib.sha256()
     propose = appending.propose
@@ -32,7 +32,7 @@ async def test_a_save_has_the_same_log_entry_as_under_release_d18da787(arena, mo
         await ada.save({"turn": turn, "map": bytes(range(200)) * turn})
     ada.save("replaced")
     await ada.save({"turn": 29, "map": bytes(range(200)) * 29})
-    assert digest.hexdigest()[:16] == "c89d8083db3c8dd4"
+    assert digest.hexdigest()[:16] == "63b1b4f9c65935c7"
 
 
 async def test_a_status_has_the_same_bytes_as_under_release_d18da787(arena):
