@@ -67,7 +67,7 @@ def _distinct(entries: dict[int, str]) -> list[str]:
 
 def _numbered_entries(path: Path, data: bytes, warn: Callable[[str], None]) -> dict[int, str]:
     """Return a spreadsheet's prompts, or else the text's lines, by line number."""
-    encoding = (chardet.detect(data)["encoding"] or "").lower()
+    encoding = (chardet.detect(data, max_bytes=FILE_SIZE_MAX)["encoding"] or "").lower()
     if not encoding:
         raise BadPromptFile(f"it holds binary data; {_SAVE_AS_TEXT}")
     if not encoding.startswith(_UNICODE):

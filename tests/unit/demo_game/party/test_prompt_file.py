@@ -38,6 +38,10 @@ def test_utf_16_needs_neither_a_mark_nor_latin_letters(read, encoding):
     assert read("\r\n".join(CHINESE).encode(encoding)) == CHINESE
 
 
+def test_the_encoding_is_judged_by_the_whole_file(read):
+    assert read(b"\n" * 300_000 + "\n".join(WESTERN).encode()) == WESTERN
+
+
 def test_blank_lines_spaces_and_duplicates_are_dropped(read):
     assert read(b"\n  One? \n\t\nTwo?\nONE?\n\nThree?\n\n") == ["One?", "Two?", "Three?"]
 
