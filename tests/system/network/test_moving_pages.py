@@ -8,14 +8,13 @@ import pytest
 
 from failover.rooms.guests.pages import BUILT_IN
 from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.browser.support.phones import ENGINES, open_phone, require_engines
 from tests.system.network.support.evening import Evening
 from tests.system.network.support.namespaces import call_inside, inside, run
 from tests.tools.benchmarks.comparison import extract
-
-RELEASE = "92765021"
 
 
 @pytest.fixture
@@ -77,9 +76,9 @@ def test_a_page_that_was_dark_during_the_crash_moves_when_it_is_shown(play):
 @pytest.fixture
 def released_page(require, tmp_path_factory):
     """The folder with the released built-in page and its failover.js."""
-    has_release = subprocess.run(["git", "cat-file", "-e", RELEASE], cwd=ROOT, check=False).returncode == 0
+    has_release = subprocess.run(["git", "cat-file", "-e", PREVIOUS], cwd=ROOT, check=False).returncode == 0
     require(has_release, "needs the Git history; run `git fetch --unshallow`")
-    return extract(RELEASE, tmp_path_factory.mktemp("released")) / "failover/rooms/guests/web"
+    return extract(PREVIOUS, tmp_path_factory.mktemp("released")) / "failover/rooms/guests/web"
 
 
 @pytest.mark.long

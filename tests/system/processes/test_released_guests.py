@@ -6,6 +6,7 @@ import httpx
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.children import Child
 
@@ -23,7 +24,7 @@ def post(laptop, path, phone, **body):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("release", ["92765021"])
+@pytest.mark.parametrize("release", [PREVIOUS])
 def test_a_seat_moves_between_phones_whichever_release_hosts_or_serves_them(tmp_path, released):
     with screen(tmp_path, "New") as new:
         ticket = new.ask("status")["ticket"]

@@ -15,12 +15,12 @@ import pytest
 from demo_game.party.rules import SillyQuestions
 from tests.integration.rooms.support.released import install_save
 from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.ports import free_ports
 from tests.system.support.program import Program
 from tests.system.ui.support.party import PROGRAM
 
-RELEASE = "92765021"
 SAVED = Path(__file__).parent / "data" / "party-454c94c2"
 """Saved by the party's first release, which was killed after the moves of `play_until_one_vote_is_cast`."""
 NAMES = "Ada", "Ben", "Cyn"
@@ -31,7 +31,7 @@ pytestmark = pytest.mark.usefixtures("rooms_folder", "relaxed_timing")
 
 @pytest.fixture(scope="module")
 def released(require, tmp_path_factory):
-    command = ["git", "archive", "--format=zip", RELEASE, "failover", "demo_game"]
+    command = ["git", "archive", "--format=zip", PREVIOUS, "failover", "demo_game"]
     archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
     require(archive.returncode == 0, "needs the Git history; run `git fetch --unshallow`")
     root = tmp_path_factory.mktemp("released")
