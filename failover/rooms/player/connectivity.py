@@ -276,8 +276,6 @@ class Connectivity:
         split_before = self._split_event()
         before = self.status
         self.status = status
-        if (status.text, status.offers) != (before.text, before.offers):
-            self._notifier.notify()
         if status.is_paused:
             # A terminal prints the prompt only after an event.
             has_new_offer = status.offers.get("alone") not in (None, before.offers.get("alone"))
@@ -288,6 +286,8 @@ class Connectivity:
         split = self._split_event()
         if split is not None and (split != split_before or status.has_other_ended > before.has_other_ended):
             self._notifier.announce(split)
+        if (status.text, status.offers) != (before.text, before.offers):
+            self._notifier.notify()  # last, because `announce` must still see that a reader is waiting
 
     def _pause(self, outage: Outage, *, must_repeat: bool) -> None:
         if outage.problem or outage.is_offline:  # the text of such a pause mentions no countdown
