@@ -39,6 +39,7 @@ from failover.raft.messages import Entry, PreVoteResponse
 from failover.raft.status import CoreView
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import Admit, AdmitWitness, Caller, RemoveMember, SystemAction
+from failover.state.versions import decode_records
 from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover.events")
@@ -122,7 +123,7 @@ class Dispatcher:
         session, cluster_info, has_membership = parts.server.session, replica.cluster_info, False
         commits = session.commits if session is not None else {}
         began_at = parts.loop.clock()
-        for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True):
+        for entry, record in zip(entries, decode_records(entries), strict=True):
             reply = replica.apply(entry, record)
             if (caller := getattr(record, "caller", None)) is not None:
                 self._answer(caller, reply)

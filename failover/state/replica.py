@@ -93,7 +93,6 @@ class Replica:
         """The state machine's `application_id`, or "" if it has none. A witness has none."""
         self.application = Application.of(machine)
         """The hashes of the application id and of the initial state, which a joiner's hashes must match."""
-        self.kinds = versions.kinds_of(level)
         self.client_sessions = ClientSessions()
         self.idempotency_table = IdempotencyTable()
         self.cluster_info: ClusterInfo | None = None
@@ -140,7 +139,7 @@ class Replica:
         """
         self.applied_index = entry.index
         if record is None and entry.command:
-            record = self.kinds.record(entry.command)
+            record = versions.decode_record(entry.command)
         if isinstance(record, (AppCommand, KeyedCommand, SystemCommand)):
             if record.time_us > self.time_us:  # noqa: PLR1730  # faster than `max` on this hot path
                 self.time_us = record.time_us
@@ -327,7 +326,7 @@ class Replica:
             return bool(machine.was_move())
 
     def _apply_action(self, index: LogIndex, record: SystemCommand) -> bytes:
-        action, before = self.kinds.action(record.action), self.cluster_info
+        action, before = versions.decode_action(record.action), self.cluster_info
         assert before is not None
         after, reply = before.after(action)
         self._adopt_version(index, before.version, after)

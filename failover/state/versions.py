@@ -8,7 +8,6 @@ This module does not upgrade either number. `MembershipChanges` proposes the upg
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache
 
 from failover.encoding.codec import Codec, UnknownKind
 from failover.errors import UsageError, WrongVersion
@@ -105,59 +104,28 @@ def feature_gate_error(kind: type, cluster_info: ClusterInfo) -> str | None:
     return f"this needs library feature level {needed}, but the cluster has {cluster_info.level}; update the host"
 
 
-class Kinds:
-    """The codecs for the types of log records and actions that one version of the library knows.
-
-    `level` identifies that version of the library (see `FEATURE_LEVEL`).
-    """
-
-    def __init__(self, level: int) -> None:
-        self.records, self.actions = _up_to(RECORDS, level), _up_to(ACTIONS, level)
-
-    def record(self, data: bytes) -> object:
-        """Decode the data of a log entry into a record.
-
-        Raises WrongVersion if the record has a type that this version of the library does not know.
-        """
-        return _known(self.records, data)
-
-    def records_of(self, entries: Sequence[Entry]) -> Iterator[object]:
-        """Yield the decoded record of each log entry, or None for an entry that has no command.
-
-        Raises WrongVersion if a record has a type that this version of the library does not know.
-        """
-        commands = [entry.command for entry in entries]
-        decoded = list(map(decode_host_command_untrusted, commands))
-        others = self.records.decode_all_untrusted([commands[at] for at, each in enumerate(decoded) if not each])
-        try:
-            for record in decoded:
-                yield record or next(others)
-        except UnknownKind as error:
-            raise _too_new(error) from None
-
-    def action(self, data: bytes) -> SystemAction:
-        """Decode the `action` field of a `SystemCommand`.
-
-        Raises WrongVersion if the action has a type that this version of the library does not know.
-        """
-        action = _known(self.actions, data)
-        assert isinstance(action, SystemAction)
-        return action
+def decode_record(data: bytes) -> object:
+    """Decode the data of a log entry. Raises WrongVersion if this library does not know the record's type."""
+    return _known(RECORDS, data)
 
 
-@lru_cache
-def kinds_of(level: int) -> Kinds:
-    """Return the log codecs of a library whose `FEATURE_LEVEL` equals `level`.
+def decode_records(entries: Sequence[Entry]) -> Iterator[object]:
+    """Yield what `decode_record` returns for each log entry, or None for an entry that has no command."""
+    commands = [entry.command for entry in entries]
+    decoded = list(map(decode_host_command_untrusted, commands))
+    others = RECORDS.decode_all_untrusted([commands[at] for at, each in enumerate(decoded) if not each])
+    try:
+        for record in decoded:
+            yield record or next(others)
+    except UnknownKind as error:
+        raise _too_new(error) from None
 
-    Outside of tests, `level` is always this library's own level. Tests pass a lower level to simulate an older
-    library.
-    """
-    return Kinds(level)
 
-
-def _up_to(codec: Codec, level: int) -> Codec:
-    known = {number: kind for number, kind in codec.kinds.items() if MIN_LEVEL[kind] <= level}
-    return codec if len(known) == len(codec.kinds) else Codec(known)
+def decode_action(data: bytes) -> SystemAction:
+    """Decode `SystemCommand.action`. Raises WrongVersion if this library does not know the action's type."""
+    action = _known(ACTIONS, data)
+    assert isinstance(action, SystemAction)
+    return action
 
 
 def _known(codec: Codec, data: bytes) -> object:

@@ -39,7 +39,7 @@ from failover.state.log_records import (
     SystemCommand,
     is_app_command,
 )
-from failover.state.versions import Kinds
+from failover.state.versions import decode_action, decode_record
 from failover.util.signals import Poller
 from failover.util.trio_tools import ki_protected
 
@@ -74,7 +74,7 @@ class PeerDirectory:
         self._engine = loop.engine
         self._replica = context.replica
         self._set_note = context.storage.set_note
-        self._stored_records = StoredRecords.from_entries(stored, self._replica.kinds)
+        self._stored_records = StoredRecords.from_entries(stored)
         """The members and secrets found in the stored log at startup, including those in unapplied entries.
 
         The `NOTE_CLUSTER` metadata record also holds members and secrets, but it can be older than the log. That
@@ -484,7 +484,7 @@ class StoredRecords:
     """The members that a fork has left behind, and that have not been admitted again."""
 
     @classmethod
-    def from_entries(cls, entries: Iterable[Entry], kinds: Kinds) -> StoredRecords:
+    def from_entries(cls, entries: Iterable[Entry]) -> StoredRecords:
         """Build the records by scanning log entries.
 
         Raises WrongVersion if an entry can be read only by a newer version of the library.
@@ -493,7 +493,7 @@ class StoredRecords:
         system_commands = (
             entry.command for entry in entries if entry.command and not is_app_command(entry.command)
         )
-        for record in map(kinds.record, system_commands):
+        for record in map(decode_record, system_commands):
             if isinstance(record, Founding):
                 records.infos[record.founder.member] = record.founder
                 records.secrets.append(record.secrets)
@@ -503,7 +503,7 @@ class StoredRecords:
                 absent = {record.founder, *records.departed}
                 records.former = {member: info for member, info in records.infos.items() if member not in absent}
             elif isinstance(record, SystemCommand):
-                records._add(kinds.action(record.action))
+                records._add(decode_action(record.action))
         return records
 
     def started_by(self, member: MemberId, since: Generation) -> Generation | None:

@@ -8,6 +8,7 @@ from failover.net.tickets import Ticket
 from failover.node.bootstrap.startup import open_storage
 from failover.state.replica import Replica
 from failover.state.state_machine import StateMachine
+from failover.state.versions import decode_records
 from failover.storage.contract import Storage
 
 
@@ -29,6 +30,6 @@ def replay_storage(
         except MalformedBytes as error:
             raise StorageCorrupt(f"cannot read the storage's snapshot ({error})") from None
         entries = [entry for entry in stored.entries if entry.index > replica.applied_index]
-        for entry, record in zip(entries, replica.kinds.records_of(entries), strict=True):
+        for entry, record in zip(entries, decode_records(entries), strict=True):
             replica.apply(entry, record)
         return replica.cluster_info.version if replica.cluster_info else None

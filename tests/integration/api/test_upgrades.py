@@ -14,6 +14,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import failover
+from failover.encoding.codec import Codec
 from failover.events import MemberJoined, Stopped, VersionRaised
 from failover.ids import MemberId
 from failover.net.addresses import Address
@@ -525,14 +526,12 @@ def secret_versions(players: list[Player]) -> set[int]:
 
 async def test_an_unsupported_entry_stops_an_older_library_with_a_clear_error(world) -> None:
     """The test bypasses the host's feature gate, to show what the gate prevents."""
-    players, storages = await cluster_of(world, 1, 1, 0)
-    action = SystemCommand(0, None, ACTIONS.encode(CloseInvite(b"i" * 16)))
+    players, storages = await cluster_of(world, *[FEATURE_LEVEL] * 3)
+    action = SystemCommand(0, None, Codec({999: CloseInvite}).encode(CloseInvite(b"i" * 16)))
     players[0].member._parts.loop.propose(RECORDS.encode(action), trio.current_time())
-    await until(lambda: players[2].events(Stopped))
-    error = players[2].events(Stopped)[0].error
+    await until(lambda: players[0].events(Stopped))
+    error = players[0].events(Stopped)[0].error
     assert isinstance(error, failover.WrongVersion) and "update the game" in str(error)
-    await players[2].close()
+    await players[0].close()
     with pytest.raises(failover.WrongVersion, match="a record that this program does not support"):
-        await world.open(storage=storages[2], level=0)
-    players[2] = await world.open(storage=storages[2])
-    await settled(players)
+        await world.open(storage=storages[0])

@@ -10,7 +10,6 @@ from failover.ids import ClusterId, Generation, MemberId
 from failover.net.secrets import Secrets
 from failover.raft.messages import Entry
 from failover.state.log_records import (
-    FEATURE_LEVEL,
     RECORDS,
     AppCommand,
     Caller,
@@ -21,7 +20,7 @@ from failover.state.log_records import (
     encode_host_command,
     is_app_command,
 )
-from failover.state.versions import kinds_of
+from failover.state.versions import decode_records
 
 ME = MemberId(b"m" * 32)
 CALLER = Caller(ME, 2, 2, 2)
@@ -74,7 +73,7 @@ def test_a_batch_may_mix_both_layouts_and_empty_entries():
     fixed = encode_host_command(1, b"own")
     commands = [fixed, b"", RECORDS.encode(requested), fixed, RECORDS.encode(own)]
     entries = [Entry(index, 1, command) for index, command in enumerate(commands, 1)]
-    assert list(kinds_of(FEATURE_LEVEL).records_of(entries)) == [own, None, requested, own, own]
+    assert list(decode_records(entries)) == [own, None, requested, own, own]
 
 
 def _loosely(data: bytes) -> object:

@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from failover.encoding.codec import Codec
 from failover.errors import MachineFailed, UsageError, WrongVersion
 from failover.ids import ClusterId, Generation, LogIndex, MemberId, Term
 from failover.net.secrets import Secrets
@@ -157,13 +158,11 @@ def test_the_incompatibility_message_names_both_versions_and_fits_in_a_refusal()
     )
 
 
-def test_an_older_feature_level_cannot_decode_newer_types() -> None:
-    newer = {kind for kind, level in MIN_LEVEL.items() if level > 0}
-    old = versions.kinds_of(0)
-    assert not newer & {*old.records.kinds.values(), *old.actions.kinds.values()}
-    with pytest.raises(WrongVersion, match="update the game"):
-        old.action(ACTIONS.encode(CloseInvite(b"i" * 16)))
-    assert versions.kinds_of(FEATURE_LEVEL).action(ACTIONS.encode(CloseInvite(b"i"))) == CloseInvite(b"i")
+def test_a_type_of_a_later_release_asks_for_an_update() -> None:
+    later = Codec({999: CloseInvite}).encode(CloseInvite(b"i"))
+    for decode in (versions.decode_record, versions.decode_action):
+        with pytest.raises(WrongVersion, match="update the game"):
+            decode(later)
 
 
 # --- upgrades ---

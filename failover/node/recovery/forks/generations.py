@@ -51,6 +51,7 @@ from failover.state.log_records import (
     NewGeneration,
     TermEnd,
 )
+from failover.state.versions import decode_records
 from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
@@ -179,7 +180,7 @@ class Generations:
         if not self._requests.has_confirmed:
             return 0  # this avoids decoding the whole log, none of which is applied after a restart
         replica = self._replica
-        records = list(replica.kinds.records_of(core.log.between(core.applied_index, core.log.last_index)))
+        records = list(decode_records(core.log.between(core.applied_index, core.log.last_index)))
         callers = {_key(caller) for record in records if (caller := getattr(record, "caller", None))}
         keys = {(each.caller.member, each.mark.key) for each in records if isinstance(each, KeyedCommand)}
 
