@@ -3,8 +3,6 @@
 The networking code is imported only when a game starts, so that the window opens quickly.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import click

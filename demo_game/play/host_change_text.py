@@ -1,7 +1,5 @@
 """Wording for host migrations, quorum loss and splits, shared by the window and the terminal."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Explains a failed join to players, in the window and on the command line."""
 
-from __future__ import annotations
-
 import logging
 from typing import TYPE_CHECKING
 

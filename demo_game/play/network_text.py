@@ -1,7 +1,5 @@
 """Wording for the reach of a short code and for a fragile network, shared by the window and the terminal."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:

@@ -3,8 +3,6 @@
 The state machine can handle arbitrary input. A malformed or illegal command is refused and changes nothing.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace

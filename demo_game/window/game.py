@@ -4,8 +4,6 @@ This module does not depend on pyglet. The window passes in key names, mouse pos
 a `Page`, the list of things to draw in the next frame.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, replace

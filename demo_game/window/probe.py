@@ -3,8 +3,6 @@
 Nothing is written unless `WindowOptions.probe` names a file.
 """
 
-from __future__ import annotations
-
 import json
 import time
 from collections import deque

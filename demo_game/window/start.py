@@ -1,7 +1,5 @@
 """Opens the game window from the command-line options."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Runs a member's background tasks during the application's `async with` block, then shuts them down."""
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, nullcontext

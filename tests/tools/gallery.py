@@ -3,8 +3,6 @@
 Run `python -m tests.tools.gallery DIR`. If `DISPLAY` is not set, the script starts its own X server.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import tempfile

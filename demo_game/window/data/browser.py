@@ -1,7 +1,5 @@
 """Discovers open games on the local network in a background thread while the menu is visible."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import partial

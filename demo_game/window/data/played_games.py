@@ -4,8 +4,6 @@ Results and replays are saved automatically, and only the most recent ones are k
 chooses to save are stored separately and are never deleted.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import suppress

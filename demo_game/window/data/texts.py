@@ -1,7 +1,5 @@
 """Short labels for players, members and times, shared by all screens."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from demo_game.play.network_text import relay_problem

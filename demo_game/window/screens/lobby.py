@@ -3,8 +3,6 @@
 The lobby's state is replicated, so it survives a host migration.
 """
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The main menu, where the player hosts, joins or resumes a game, plays solo, or views past games."""
 
-from __future__ import annotations
-
 import sys
 from typing import TYPE_CHECKING
 

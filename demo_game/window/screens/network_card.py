@@ -1,7 +1,5 @@
 """The network dialog: cluster members, the relay, the likely next host and recent host migrations."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from demo_game.play.network_text import tolerance

@@ -4,8 +4,6 @@ A confirmation dialog appears before the player gives up, continues without a qu
 split, or removes a member.
 """
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 from typing import TYPE_CHECKING
 

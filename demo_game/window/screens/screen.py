@@ -1,7 +1,5 @@
 """The `Screen` base class, and the interface through which screens call the game."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, Protocol
 

@@ -11,8 +11,6 @@ end the server, so only these count:
 Once there are players, the last two must also have failed for another reason than a closed connection.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import threading

@@ -11,8 +11,6 @@ datagram has this layout:
 The first 16 bytes are the AEAD associated data. The nonce is four zero bytes followed by the counter.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from cryptography.exceptions import InvalidTag

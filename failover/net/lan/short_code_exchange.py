@@ -28,8 +28,6 @@ Neither side does any I/O: both send through a `transmit` callback. docs/interna
 design.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import blake2s
 from typing import TYPE_CHECKING

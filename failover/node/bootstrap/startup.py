@@ -1,7 +1,5 @@
 """Opens a member's storage, socket and identity, and then resumes, joins or creates its cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager, suppress

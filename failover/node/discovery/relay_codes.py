@@ -4,8 +4,6 @@ Unlike on a LAN, every member serves every code. The relay passes each joiner to
 takeover is needed when a member leaves. The replicated invite limits how many joiners are admitted.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections import Counter, deque
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Except for `keep_resolved`, these functions run before a member's main loop, and read the transport themselves.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Sequence

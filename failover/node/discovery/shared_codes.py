@@ -17,8 +17,6 @@ Each member also stores which codes were closed. Their invites may outlive a res
 from its invite.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections import Counter

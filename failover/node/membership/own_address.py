@@ -7,8 +7,6 @@ changed, and by all members after the whole cluster restarts.
 With `Settings.port_mapping`, the addresses include the public address that the router forwards to this member.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Wraps a member's transport with optional fault injection, packet capture and key logging."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The parts of a session that `simulate` replaces, in addition to the member's `Surroundings`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Runs the member behind a room from opening to closing, and reopens it when needed."""
 
-from __future__ import annotations
-
 import enum
 import logging
 from collections.abc import AsyncIterator, Collection

@@ -1,7 +1,5 @@
 """Checks that a member's queues and tables stay within their size limits under any faults."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from failover.net.peer.channels import CHANNELS_MAX, PROVISIONAL_MAX

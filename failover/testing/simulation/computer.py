@@ -1,7 +1,5 @@
 """A simulated computer, and the process that runs a real `Member` on it."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial

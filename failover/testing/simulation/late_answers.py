@@ -5,8 +5,6 @@ the answer over the new channel. This module imitates that for every type of mes
 sends a request, the recipient first repeats what it sent to the old process.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Any
 

@@ -5,8 +5,6 @@ step. The observer then passes this information to the checkers. The members and
 depend on each other.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any

@@ -12,16 +12,17 @@ from tests.tools.api_reference import PAGES
 PACKAGES = sorted({page.package for page in PAGES.values()} - {"failover.ui.pygame", "failover.ui.pyglet"})
 """The documented packages that need no graphical toolkit."""
 FUTURE_IMPORT = "\nfrom __future__ import annotations\n"
-COPIED_INTO_GAMES = {"failover/sidecar/clients/failover_client.py"}
-"""This file must run on Python 3.9."""
+WITH_STRING_ANNOTATIONS = {
+    "failover/member.py",  # a public signature names a type that is imported only for the type checker
+    "failover/node/discovery/short_codes.py",  # likewise
+    "failover/sidecar/clients/failover_client.py",  # it is copied into games, and must run on Python 3.9
+}
 
 
-def test_only_files_with_imports_for_the_type_checker_make_their_annotations_strings():
-    """In such a file, evaluating an annotation would raise NameError."""
+def test_only_the_files_that_need_it_make_their_annotations_strings():
     files = [path for top in ("failover", "demo_game") for path in (ROOT / top).rglob("*.py")]
-    sources = {path.relative_to(ROOT).as_posix(): path.read_text(encoding="utf-8") for path in files}
-    needless = {name for name, text in sources.items() if FUTURE_IMPORT in text and "TYPE_CHECKING" not in text}
-    assert needless == COPIED_INTO_GAMES
+    found = [path for path in files if FUTURE_IMPORT in path.read_text(encoding="utf-8")]
+    assert {path.relative_to(ROOT).as_posix() for path in found} == WITH_STRING_ANNOTATIONS
 
 
 def with_methods(value):

@@ -4,8 +4,6 @@ Each laptop has a real folder of saved rooms. Its storage files are empty placeh
 `SimulatedDisk`. A laptop that has left the room, or whose join has failed, thus comes back as a new member.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import asynccontextmanager
 from dataclasses import replace

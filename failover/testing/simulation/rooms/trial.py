@@ -1,7 +1,5 @@
 """One simulated run of a room. It adds laptops, phones and their checks to `ClusterTrial`."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any

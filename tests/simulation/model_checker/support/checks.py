@@ -1,7 +1,5 @@
 """The safety invariants that must hold in every reachable state, regardless of the faults that led to it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 

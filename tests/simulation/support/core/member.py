@@ -1,7 +1,5 @@
 """A process in the seeded simulation: its clock rate, disk latency and shutdown time are drawn at random."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Feeds the events of a core simulation to the checkers in `promise_checkers` and `rule_checkers`."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 They are chosen to exercise every check. The checks know nothing about them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys
