@@ -107,6 +107,10 @@ class Host:
         return [failover.MemberPresence(each, "", False, each in self.cluster.present) for each in MEMBERS]
 
     @property
+    def version(self) -> int:
+        return VERSION
+
+    @property
     def time(self) -> float:
         return self.cluster.cluster_time()
 

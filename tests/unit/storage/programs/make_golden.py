@@ -45,6 +45,7 @@ from failover.state.log_records import (
     TermEnd,
     UpdateAddresses,
     UpgradeVersion,
+    Versions,
 )
 from failover.state.replica import Replica
 from failover.state.state_machine import Context
@@ -60,7 +61,8 @@ ME, BOB, EVE = MemberId(public_key(KEY)), MemberId(b"\x02" * 32), MemberId(b"\x0
 GENERATION = Generation(b"g" * 16)
 SECRETS = (Secrets(2, b"P" * 32, b"G" * 32), Secrets(1, b"p" * 32, b"g" * 32))
 INVITE, OTHER_INVITE = b"i" * 16, b"o" * 16
-BOBS = MemberInfo(BOB, "Bob", ("192.0.2.2:7777", "game.example.org:7777"))
+FIRST_RELEASE = Versions(newest=1, oldest=1, level=1)
+BOBS = MemberInfo(BOB, "Bob", ("192.0.2.2:7777", "game.example.org:7777"), FIRST_RELEASE)
 PLACE = FileLocation(b"s" * 16, b"m" * 16, 64_768, 2**63 + 1, 262_145)
 
 
@@ -110,7 +112,9 @@ def golden_log() -> Iterator[Entry]:
 
     def founding() -> bytes:
         return RECORDS.encode(
-            Founding(ClusterId(b"c" * 16), Generation(b"f" * 16), MemberInfo(ME, "Ada", ()), SECRETS[1])
+            Founding(
+                ClusterId(b"c" * 16), Generation(b"f" * 16), MemberInfo(ME, "Ada", (), FIRST_RELEASE), SECRETS[1]
+            )
         )
 
     def of_application(text: str, time_us: int, by: Caller | None = None) -> bytes:
@@ -136,13 +140,21 @@ def golden_log() -> Iterator[Entry]:
         (1, of_application("by Bob", 2_000_000, next(caller)), None),
         (3, b"", None),
         (3, of_library(CloseInvite(OTHER_INVITE), next(caller)), None),
-        (3, of_library(AdmitWitness(MemberInfo(EVE, "Éve", ("[2001:db8::3]:9",)), INVITE)), with_witness),
+        (
+            3,
+            of_library(AdmitWitness(MemberInfo(EVE, "Éve", ("[2001:db8::3]:9",), FIRST_RELEASE), INVITE)),
+            with_witness,
+        ),
         (3, of_application("zwölf" * 60, 3_000_000, next(caller)), None),
         (3, of_library(RemoveMember(EVE, is_removal=True)), leaving),
         (3, b"", both),
         (3, of_library(NewSecrets(SECRETS[0])), None),
         (7, b"", None),
-        (7, of_library(UpdateAddresses(MemberInfo(BOB, "Bob", ("192.0.2.22:7777",))), next(caller)), None),
+        (
+            7,
+            of_library(UpdateAddresses(MemberInfo(BOB, "Bob", ("192.0.2.22:7777",), FIRST_RELEASE)), next(caller)),
+            None,
+        ),
         (7, of_application("after the snapshot", 4_000_000, next(caller)), None),
         (7, of_application("at the end", 4_000_001), None),
         (7, by_key("once", 4_000_002, next(caller)), None),
