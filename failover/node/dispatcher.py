@@ -257,6 +257,7 @@ class Dispatcher:
                 parts.meetings.on_lineage(sender, message)
             case LineageV1() if parts.meetings.is_relative(sender):
                 parts.meetings.on_older_lineage(sender)
+                parts.search.answers.on_older_lineage(sender)
             case Waiting() if parts.meetings.is_relative(sender):
                 parts.continuation.on_report(sender, message)
             case Waiting() if is_asked:

@@ -20,6 +20,7 @@ from failover import (
     Member,
     MemberId,
     NotAdmitted,
+    NotHost,
     OutcomeUnknown,
     WrongVersion,
 )
@@ -42,6 +43,7 @@ from failover.rooms.protocol.commands import Reclaim, Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
+from failover.rooms.protocol.versions import PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import Schema
@@ -49,7 +51,6 @@ from failover.rooms.stream.receiver import StateReceiver
 
 ENTRY_RETRY_S = 0.05
 CONVERSION_WAIT_S = 5.0
-"""A host with failover 0.7.0 converts a room of protocol 1 only once its last member has announced an update."""
 HOST_MUST_UPDATE = "The host has an older version of the game, and must update it."
 REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
@@ -243,11 +244,10 @@ class Link:
             if outcome.error and member.state.room.find(self.id) is None:
                 self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
                 return False
-        deadline = trio.current_time() + CONVERSION_WAIT_S
         while True:
             outcome = await send_command(member, Tick() if self._plays else WatcherTick())
             if member.state.room.is_legacy:
-                if trio.current_time() > deadline:
+                if not await _convert_room(member):
                     self.on_misfit(WrongVersion(HOST_MUST_UPDATE))
                     return False
             elif member.state.room.find(self.id) is not None:
@@ -321,3 +321,15 @@ class Link:
         finally:
             if not reply.done():
                 reply.set_exception(OutcomeUnknown(f"the room was closed during {name}"))
+
+
+async def _convert_room(member: Member[RoomView]) -> bool:
+    """Take over a room of protocol 1 from a 0.7.0 host, which may never convert it. Return False on failure."""
+    with trio.move_on_after(CONVERSION_WAIT_S):
+        while member.state.room.is_legacy:
+            other_hosts = [each for each in member.status().members if each.is_host and each.member != member.id]
+            if any(each.versions.newest >= PROTOCOL_VERSION for each in other_hosts):
+                with suppress(NotHost):
+                    await member.hand_over(member.id)
+            await trio.sleep(ENTRY_RETRY_S)
+    return not member.state.room.is_legacy

@@ -21,9 +21,10 @@ from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, progress_mark, salvage, saved
 from failover.rooms.events import MoveRejected
 from failover.rooms.player.link import Link
-from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
+from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.saved import SavedRoom, Summary
+from failover.rooms.session.departure import leave
 from failover.rooms.session.edits import Resumption, types_digest
 from failover.rooms.session.members import open_room_member
 from failover.rooms.session.options import RoomOptions
@@ -212,9 +213,15 @@ class Arrival:
         path = saved.new_path(self._game, self._options.runtime.rooms_folder)
         version = self._game.version
         try:
-            member = await open_room_member(
-                self._stack, self._options, self._link, path, ticket, create=ticket is None
-            )
+            async with AsyncExitStack() as attempt:
+                member = await open_room_member(
+                    attempt, self._options, self._link, path, ticket, create=ticket is None
+                )
+                # A 0.2.0 host admits older versions of the game, whose rules must never convert its room.
+                if version < member.status().version < CHANGES_VERSION:
+                    await leave(member)
+                    raise NotAdmitted("The other players have a newer version of the game. You must update.")
+                self._stack.push_async_exit(attempt.pop_all())
         except BaseException as error:
             saved.delete(path)
             if isinstance(error, NotAdmitted):  # the refusal may name the other game's id

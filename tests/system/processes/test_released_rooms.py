@@ -18,10 +18,10 @@ V0_2, V0_3, V0_4 = "b3402e4a", "454c94c2", "13c6b386"
 def start(released, monkeypatch, relaxed_timing, rooms_folder):
     with closing(Terminals(Path(__file__).parent / "programs" / "counting_room.py")) as terminals:
 
-        def start(*arguments, is_released=False):
+        def start(*arguments, is_released=False, library=released):
             with monkeypatch.context() as patch:
                 if is_released:
-                    patch.setenv("PYTHONPATH", str(released))
+                    patch.setenv("PYTHONPATH", str(library))
                 return Player(terminals, *arguments)
 
         yield start
@@ -73,6 +73,20 @@ def save_with_release(start):
     return ticket
 
 
+def save_without_the_last_voter(start):
+    """Return the ticket of a room that pauses for Ada and Ben, because Cyn has closed last."""
+    ada = start("Ada", is_released=True)
+    ada.ask("room.start().result()")
+    ticket = ada.ticket()
+    ben, cyn = [start(name, ticket, is_released=True) for name in ("Ben", "Cyn")]
+    assert (count(ben), count(cyn)) == (1, 2)
+    ben.close()
+    ada.close()
+    assert count(cyn) == 3
+    cyn.close()
+    return ticket
+
+
 @pytest.mark.parametrize("release", [V0_2, *long(V0_3), V0_4])
 def test_an_unsupported_release_is_asked_to_update_and_then_gets_its_seat_back(start):
     ticket = save_with_release(start)
@@ -90,16 +104,7 @@ def test_an_unsupported_release_is_asked_to_update_and_then_gets_its_seat_back(s
 @pytest.mark.parametrize("release", [*long(V0_2), V0_3, *long(V0_4)])
 def test_an_unsupported_release_that_was_left_behind_is_asked_to_update(start):
     """The two oldest releases cannot read a current member's report of its fork."""
-    ada = start("Ada", is_released=True)
-    ada.ask("room.start().result()")
-    ticket = ada.ticket()
-    ben, cyn = [start(name, ticket, is_released=True) for name in ("Ben", "Cyn")]
-    assert (count(ben), count(cyn)) == (1, 2)
-    ben.close()
-    ada.close()
-    assert count(cyn) == 3
-    cyn.close()
-
+    ticket = save_without_the_last_voter(start)
     ada = start("Ada", ticket)
     ada.until("room.is_paused")
     ada.ask("room.continue_alone().result()")
@@ -120,3 +125,30 @@ def test_a_player_whose_host_still_logs_moves_keeps_the_seat_until_the_host_has_
     ben = start("Ben", ada.ticket())
     assert count(ben) == 5
     assert ben.ask("[each.name for each in room.players]") == "['Ada', 'Ben']"
+
+
+@pytest.mark.parametrize("release", [V0_2])
+def test_a_room_of_moves_is_taken_over_from_the_previous_release_and_converted(start, library_of):
+    """0.7.0 would wait for Ben, who never updates."""
+    ada = start("Ada", save_with_release(start), is_released=True, library=library_of(PREVIOUS))
+    assert count(ada) == 4
+    cyn = start("Cyn", ada.ticket())
+    assert (count(cyn), count(ada)) == (5, 6)
+
+
+@pytest.mark.parametrize("release", [V0_2])
+def test_a_host_that_logs_moves_does_not_keep_a_joiner_with_older_rules(start, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setenv("COUNTING_VERSION", "2")
+        ada = start("Ada", is_released=True)
+    assert "You must update" in start("Ben", ada.ticket()).greeting
+
+
+@pytest.mark.parametrize("release", [V0_2, *long(V0_3)])
+def test_a_player_whom_an_unsupported_release_has_left_behind_learns_who_must_update(start):
+    ticket = save_without_the_last_voter(start)
+    ada = start("Ada", ticket, is_released=True)
+    ada.until("room.is_paused")
+    ada.ask("room.continue_alone().result()")
+    ben = start("Ben", ticket)
+    ben.until("'Ada has an older version of the game' in str(room.prompt)")

@@ -126,6 +126,13 @@ class GameReturn:
             if self._is_newer_stranger(peer) and self._meetings.no_quorum_s is not None:
                 self._context.loop.with_peers(lambda peers, now: peers.send_as_joiner(sender, Waiting(None), now))
 
+    def on_older_lineage(self, sender: MemberId) -> None:
+        """Explain why this member cannot follow a peer that sends no `Lineage`."""
+        info = self._directory.info(sender).sanitized()
+        is_outdated = info.versions.newest < self._context.replica.versions.newest
+        if is_outdated and self._meetings.generation_of(sender) is None:
+            self._set_obstacle(f"{info.name} has an older version of the game, and must update it")
+
     def has_found(self, generation: Generation) -> bool:
         """Return whether any peer is answering from a generation."""
         return any(each.generation == generation for each in self._answered.values())

@@ -1,5 +1,6 @@
 """A player who evaluates each line of input: `counting_room.py NAME [TICKET]`. It runs under every release."""
 
+import os
 import sys
 
 from failover import NotAdmitted, WrongVersion
@@ -8,6 +9,7 @@ from failover.rooms import Game, create_room, join_room, move
 
 class Counting(Game[list[int]]):
     id = "org.example.counting"
+    version = int(os.environ.get("COUNTING_VERSION", "1"))
     min_players = 1
     join_in_progress = True
 
