@@ -1,5 +1,6 @@
 """Tests `start_member`, for programs with their own loop, in real time with real sockets and a real disk."""
 
+import annotationlib
 import inspect
 import threading
 from concurrent.futures import Future
@@ -208,7 +209,8 @@ def test_a_factory_cannot_be_combined_with_objects_that_the_member_closes(tmp_pa
 
 def test_start_member_takes_the_same_options_as_open_member():
     options = [
-        list(inspect.signature(each).parameters.items()) for each in (failover.open_member, failover.start_member)
+        list(inspect.signature(each, annotation_format=annotationlib.Format.STRING).parameters.items())
+        for each in (failover.open_member, failover.start_member)
     ]
     assert options[0][1:] == options[1][1:]  # `start_member` also takes a factory of state machines
 
