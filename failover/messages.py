@@ -260,6 +260,13 @@ class JoinPending:
 
 
 @immutable
+class JoinPaused:
+    """Notifies a newcomer that the sender's game is paused, so its request was not forwarded to a host."""
+
+    is_quorum_lost: bool
+
+
+@immutable
 class JoinRefused:
     """Notifies a joiner that it was not admitted, and why."""
 
@@ -447,7 +454,7 @@ class Waiting:
 
 
 JOINER_KINDS: frozenset[type] = frozenset(
-    {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending}
+    {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending, JoinPaused}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageV1}
     | {Inquiry, InquiryAnswer, Waiting, GenerationEnded}
 )
@@ -499,5 +506,6 @@ WIRE = Codec(
         90: InquiryAnswer,
         91: Waiting,
         92: GenerationEnded,
+        93: JoinPaused,
     }
 )

@@ -16,6 +16,8 @@ ONLY_LINK = (
     "One player is the only link between the others. If they drop out, the game pauses. A relay fixes this."
 )
 TOO_MANY_OFFLINE = "Too many players are offline. If one more drops out, the game pauses."
+BEHIND = "Until {} has caught up with the game, it pauses if another player drops out."
+EXPOSED = "The game pauses if one player drops out."
 TWO_COMPUTERS = (
     "Two computers play on if one game crashes, but pause briefly if one loses power, freezes or goes offline. "
     "A third player or a witness avoids that."
@@ -63,6 +65,18 @@ def tolerance(status: failover.Status) -> str:
     return "Cannot survive another failure."
 
 
+def _describe_exposure(status: failover.Status) -> str:
+    """Return the warning, with a cause only if the status shows one."""
+    voters = [each for each in status.members if each.votes]
+    connected = sum(each.is_connected for each in voters)
+    if 2 * (connected - 1) > len(voters):  # a voter is spare, so the library has found paths that need one member
+        return ONLY_LINK
+    if connected < len(voters):
+        return TOO_MANY_OFFLINE
+    behind = [each.name for each in status.members if each.is_connected and each.kind == "learner"]
+    return BEHIND.format(behind[0]) if behind else EXPOSED
+
+
 class CrashWarning:
     """Tells the players when the game would not survive the loss of one computer.
 
@@ -72,7 +86,7 @@ class CrashWarning:
 
     def __init__(self) -> None:
         self.text = ""
-        """`ONLY_LINK`, `TOO_MANY_OFFLINE`, or "" if there is nothing to warn about."""
+        """The warning, or "" if there is nothing to warn about."""
         self.note = ""
         """`TWO_COMPUTERS`, `TWO_UNPROTECTED`, or "" unless the game depends on exactly two computers."""
         self._since: float | None = None
@@ -87,8 +101,7 @@ class CrashWarning:
         elif self._since is None:
             self._since = now
         elif now - self._since >= WARN_AFTER_S:
-            is_voter_offline = any(each.votes and not each.is_connected for each in status.members)
-            self.text = TOO_MANY_OFFLINE if is_voter_offline else ONLY_LINK
+            self.text = _describe_exposure(status)
         self._update_note(status, players, now)
         return self.text not in ("", before)
 

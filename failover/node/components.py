@@ -124,7 +124,7 @@ class Components:
         self.directory = PeerDirectory(context, startup, stored.entries, names)
         self.own_address = OwnAddress(context, startup, real, self.requests)
         self.reads = ReadBarriers(context)
-        self.joiners = Joiners(context, self.requests, self.reads)
+        self.joiners = Joiners(context, self.requests, self.reads, lambda: self.outages._is_paused)
         self.presence = Presence(context)
         self.links = LinkMonitor(context, self.presence)
         self.directory.is_present = self._is_present

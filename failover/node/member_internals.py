@@ -29,6 +29,7 @@ from failover.node.recovery.pauses.stall_watch import Delivery, awaited_deliveri
 from failover.node.requests.unreliable import Handler
 from failover.raft.core import Core
 from failover.raft.effects import StopReason
+from failover.raft.membership import Membership
 from failover.raft.status import CoreStatus, FollowerStatus
 from failover.util.signals import Signal
 
@@ -117,6 +118,11 @@ class MemberInternals:
     def tolerance_changed(self) -> Signal:
         """See `LinkMonitor.tolerance_changed`."""
         return self._parts.links.tolerance_changed
+
+    @property
+    def membership(self) -> Membership | None:
+        """See `CoreView.membership`."""
+        return self._parts.engine.view.membership
 
     @property
     def are_links_independent(self) -> bool:

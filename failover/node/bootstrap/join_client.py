@@ -4,17 +4,19 @@ A new member presents a ticket. A current or former member can also ask without 
 """
 
 import logging
+import math
 from collections.abc import Sequence
-from dataclasses import replace
+from dataclasses import field, replace
 
 import trio
 
 from failover.encoding.displayed_text import displayed_reason
 from failover.errors import MalformedBytes, NotAdmitted, StorageCorrupt, Unreachable
-from failover.ids import fingerprint, mutable
+from failover.ids import MemberId, fingerprint, mutable
 from failover.messages import (
     WIRE,
     JoinAccepted,
+    JoinPaused,
     JoinPending,
     JoinRefused,
     JoinRequest,
@@ -35,6 +37,8 @@ log = logging.getLogger("failover")
 
 UNREACHABLE_AFTER_S = 5.0
 ADMITTED_WITHIN_S = 30.0
+PAUSED_S = 2.0
+"""A newcomer gives up once its contacts have reported a pause for this long, which outlasts a host migration."""
 CONFIRMED_WITHIN_S = 900.0
 """The total time that a joiner waits for manual approval, in seconds. A host migration does not restart this
 timeout.
@@ -77,6 +81,10 @@ class _JoinProgress:
     pending_at: float
     """When the last `JoinPending` message arrived. Initially, when the join attempt began."""
     is_pending: bool = False
+    paused: dict[MemberId, float] = field(default_factory=dict)
+    """When each contact last sent `JoinPaused`."""
+    is_quorum_lost: bool = False
+    """The value in the latest `JoinPaused`."""
     answer: JoinAccepted | RejoinAccepted | JoinRefused | None = None
 
 
@@ -120,7 +128,7 @@ class JoinClient:
         self.request = replace(self.request, invite=ticket.invite_id)
         try:
             credentials = Credentials(ticket.invite_id, ticket.invite_secret, ticket.entry_key)
-            accepted = await self.ask(ticket.contacts, credentials, self.request)
+            accepted = await self.ask(ticket.contacts, credentials, self.request, paused_s=PAUSED_S)
             assert isinstance(accepted, JoinAccepted)
         except Unreachable as error:
             if known is None:
@@ -133,7 +141,12 @@ class JoinClient:
         return accepted
 
     async def ask(
-        self, contacts: Sequence[Contact], credentials: Credentials | None, request: JoinRequest
+        self,
+        contacts: Sequence[Contact],
+        credentials: Credentials | None,
+        request: JoinRequest,
+        *,
+        paused_s: float = ADMITTED_WITHIN_S,
     ) -> JoinAccepted | RejoinAccepted:
         """Send `request` to all contacts, and retransmit it until this member is admitted or refused.
 
@@ -141,6 +154,7 @@ class JoinClient:
             contacts: the cluster members to ask.
             credentials: what to present in the handshake, or None for this member's own secrets.
             request: the request. The result is a `RejoinAccepted` exactly if this is a `RejoinRequest`.
+            paused_s: how long to wait while all connected contacts report a pause.
 
         Raises:
             NotAdmitted: the cluster refused the request.
@@ -151,7 +165,7 @@ class JoinClient:
         for contact in contacts:
             self.peers.connect_as_joiner(contact.member, contact.addresses, credentials, self._clock())
         try:
-            answer = await self._wait_for_decision(contacts, request)
+            answer = await self._wait_for_decision(contacts, request, paused_s)
         finally:
             self.peers.disconnect_as_joiner()
         if isinstance(answer, JoinRefused):
@@ -162,10 +176,10 @@ class JoinClient:
         return answer
 
     async def _wait_for_decision(
-        self, contacts: Sequence[Contact], request: JoinRequest
+        self, contacts: Sequence[Contact], request: JoinRequest, paused_s: float
     ) -> JoinAccepted | RejoinAccepted | JoinRefused:
         peers, clock, transport = self.peers, self._clock, self.transport.transport
-        began = ask_at = clock()
+        began = ask_at = running_at = clock()
         progress = _JoinProgress(began, began)
         asked: list[Contact] = []
         while progress.answer is None:
@@ -181,6 +195,11 @@ class JoinClient:
             if clock() - progress.connected_at > UNREACHABLE_AFTER_S:
                 real = self.transport.real
                 raise diagnose_no_response(contacts, peers, real, UNREACHABLE_AFTER_S, clock())
+            reports = [progress.paused.get(contact.member, -math.inf) for contact in connected]
+            if clock() - min(reports, default=-math.inf) > PAUSED_S / 2:
+                running_at = clock()
+            elif clock() - running_at > paused_s:
+                raise _paused_error(is_quorum_lost=progress.is_quorum_lost)
             _check_timeouts(progress, began, clock())
             with trio.move_on_after(max(WAIT_S_MIN, min(ask_at, peers.deadline) - clock())):
                 await transport.wait_readable()
@@ -192,9 +211,12 @@ class JoinClient:
         return progress.answer
 
     def _handle_responses(self, progress: _JoinProgress, request: JoinRequest) -> None:
-        for _, message in self.peers.join_inbox:
+        for sender, message in self.peers.join_inbox:
             if isinstance(message, JoinRefused | JoinAccepted | RejoinAccepted) and _answers(message, request):
                 progress.answer = message
+            elif isinstance(message, JoinPaused):
+                progress.paused[sender] = self._clock()
+                progress.is_quorum_lost = message.is_quorum_lost
             elif isinstance(message, JoinPending):
                 progress.pending_at = self._clock()
                 if not progress.is_pending:
@@ -214,14 +236,23 @@ def _answers(message: JoinRefused | JoinAccepted | RejoinAccepted, request: Join
     return isinstance(message, JoinRefused) or (bool(message.secrets) and not isinstance(request, RejoinRequest))
 
 
+def _paused_error(*, is_quorum_lost: bool) -> Unreachable:
+    when = "more of its players are online" if is_quorum_lost else "it has resumed"
+    return Unreachable(
+        f"could not join, because the game is paused; try again when {when}",
+        cause="game_paused",
+        player_text=f"The game is paused. Try again when {when}.",
+    )
+
+
 def _check_timeouts(progress: _JoinProgress, began: float, now: float) -> None:
     """Raise Unreachable if the timeout for admission or for manual approval has expired."""
     if now - progress.pending_at > ADMITTED_WITHIN_S:
         raise Unreachable(
-            f"could not join within {ADMITTED_WITHIN_S:g} s, because the game is paused: too few of its computers "
-            "are connected; try again when more of them are online",
+            f"could not join within {ADMITTED_WITHIN_S:g} s, although the game responds; it is probably paused "
+            "because too few of its computers are connected, so try again when more of them are online",
             cause="game_paused",
-            player_text="The game is paused. Try again when more of its players are online.",
+            player_text="The game responds, but has not let you in. It may be paused, so try again later.",
         )
     if now - began > CONFIRMED_WITHIN_S:
         raise Unreachable(f"the request to join was not approved within {CONFIRMED_WITHIN_S:g} s; try again")

@@ -43,7 +43,7 @@ def diagnose_no_response(
             f"the game is running, but did not accept the ticket within {waited_s:g} s; the ticket has probably "
             "expired, been used up or been revoked; ask for a new code or ticket",
             cause="ticket_refused",
-            player_text="The game is running, but that invitation is no longer valid. Ask for a new one.",
+            player_text="The game is running, but that invitation is probably no longer valid. Ask for a new one.",
         )
     start = f"no response from {', '.join(map(str, addresses))} within {waited_s:g} s"
     is_nearby = any(_is_nearby(address, own) for address in addresses for own in transport.local_addresses)
@@ -74,14 +74,15 @@ def _diagnose_addresses(start: str, addresses: Sequence[Address], *, is_nearby: 
     private = "this ticket contains only private addresses (behind a NAT), so it works only on the same network"
     player_text = _LAN_ONLY
     if is_nearby:
-        player_text += " On the same network, check the firewall, and ask for a new ticket."
+        player_text = (
+            "The game did not answer. The host's firewall may be blocking it, or it may be paused or closed. "
+            f"Check that, and ask for a new ticket. {_LAN_ONLY}"
+        )
+        advice = f"{checks}; {private}; to play over the internet, {_USE_A_RELAY}"
     else:
         private += ", and this computer seems to be on another one"
-    return Unreachable(
-        f"{start}; {private}; to play over the internet, {_USE_A_RELAY}; on the same network, {checks}",
-        cause="private_address",
-        player_text=player_text,
-    )
+        advice = f"{private}; to play over the internet, {_USE_A_RELAY}; on the same network, {checks}"
+    return Unreachable(f"{start}; {advice}", cause="private_address", player_text=player_text)
 
 
 def _is_nearby(address: Address, own: Address) -> bool:

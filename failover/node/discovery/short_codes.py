@@ -53,8 +53,8 @@ A joiner that exchanges the code for the ticket at the last moment then still ha
 """
 _NEEDS_RELAY = "That code needs a relay, but none is set on this computer. Ask for a ticket instead."
 _NOT_ON_THIS_NETWORK = (
-    "No game on this network has that code. Check it and try again, or if the host is in another home, ask for a "
-    "ticket."
+    "No game on this network answered to that code. Check it, and that the game is not paused or blocked by the "
+    "host's firewall. If the host is in another home, ask for a ticket."
 )
 
 
@@ -267,9 +267,9 @@ async def _ticket_from_lan(
         )
     raise Unreachable(
         "no game on this network has this short code, or the game is too busy to respond; try again, check "
-        "that both computers are on the same network and can exchange UDP, or ask for a new code (if this "
-        "computer runs a stateful firewall, ask for a ticket instead); a game in another home needs a relay, "
-        "which gives it a code of 12 characters",
+        "that both computers are on the same network and that no firewall blocks UDP, or ask for a new code "
+        "(if this computer runs a stateful firewall, ask for a ticket instead); a game in another home needs a "
+        "relay, which gives it a code of 12 characters",
         cause="code_not_found",
         player_text=_NOT_ON_THIS_NETWORK,
     )

@@ -12,6 +12,7 @@ from failover.messages import (
     WIRE,
     JoinAccepted,
     JoinAsWitness,
+    JoinPaused,
     JoinPending,
     JoinRefused,
     JoinRequest,
@@ -32,9 +33,12 @@ JOINERS_MAX = 16
 
 @ki_protected
 class Joiners:
-    """Handles the joiners that contact this member."""
+    """Handles the joiners that contact this member. `is_paused` returns whether its player sees a pause."""
 
-    def __init__(self, context: NodeContext, requests: RequestClient, reads: ReadBarriers) -> None:
+    def __init__(
+        self, context: NodeContext, requests: RequestClient, reads: ReadBarriers, is_paused: Callable[[], bool]
+    ) -> None:
+        self._is_paused = is_paused
         self._context = context
         self._requests = requests
         self._reads = reads
@@ -54,6 +58,9 @@ class Joiners:
             self._send(
                 joiner, JoinRefused("the join request's invite does not match the ticket that was used to connect")
             )
+        elif self._is_paused() and not isinstance(request, JoinAsWitness):
+            # A forwarded request would outlive the joiner's attempt, and give it a place once the game resumes.
+            self._send(joiner, JoinPaused(self._context.loop.engine.view.quorum_loss is not None))
         else:
             self._forward(joiner, request)
 

@@ -198,7 +198,7 @@ class Arrival:
         try:
             return await self._open_new(ticket)
         except failover.Unreachable as error:
-            if ticket != self._options.code or trio.current_time() > deadline:
+            if error.cause == "game_paused" or ticket != self._options.code or trio.current_time() > deadline:
                 raise
             # The players that a shared ticket names may all have left, while the others still serve its code.
             try:

@@ -63,7 +63,7 @@ async def test_a_late_refusal_is_not_sent_to_a_joiner_that_has_restarted_with_an
         loop=SimpleNamespace(with_peers=lambda function: function(peers, 0.0)),
         nursery=nursery,
     )
-    joiners = Joiners(context, SimpleNamespace(act=refuse_slowly), None)
+    joiners = Joiners(context, SimpleNamespace(act=refuse_slowly), None, is_paused=bool)
     for invites, refusals in (([b"old", b"new"], 0), ([b"new", b"new"], 1)):
         for invite in invites:
             joiners.on_request(B, JoinRequest(invite, "ben", (), JOINER.versions))

@@ -87,7 +87,7 @@ async def test_join_accepted_fits_in_a_datagram_with_any_number_of_addresses() -
     loop = SimpleNamespace(with_peers=lambda call: call(SimpleNamespace(send_to_joiner=send_to_joiner), 0.0))
     context = SimpleNamespace(loop=loop, replica=SimpleNamespace(cluster_info=cluster_info))
     context.active_members = lambda: cluster_info.members
-    joiners = Joiners(context, requests=None, reads=None)  # type: ignore[arg-type]
+    joiners = Joiners(context, requests=None, reads=None, is_paused=bool)  # type: ignore[arg-type]
     joiners.on_request(infos[0].member, JoinRequest(b"", "n", (), Versions()))
     assert isinstance(sent[0], JoinAccepted) and sent[0].members
     assert len(WIRE.encode(sent[0])) <= MESSAGE_SIZE_MAX

@@ -242,6 +242,11 @@ class OutageWatch:
             await trio.sleep(POLL_S)
 
     @property
+    def _is_paused(self) -> bool:
+        """Whether the application watches outages, and is being shown a pause."""
+        return self._is_started and (self._engine.view.quorum_loss is not None or self._stalls.is_stalled)
+
+    @property
     def _is_blocked(self) -> bool:
         """Whether commits may be blocked. The details in `outage` then change with time."""
         is_quorum_lost = self._engine.view.quorum_loss is not None

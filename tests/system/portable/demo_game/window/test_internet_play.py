@@ -13,6 +13,7 @@ from demo_game.cli import main
 from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
 from demo_game.play.network_text import (
+    BEHIND,
     ONLY_LINK,
     TOO_MANY_OFFLINE,
     TWO_COMPUTERS,
@@ -153,7 +154,7 @@ def relay_client(*, refusal="", addresses=("x",), is_registered=False):
     [
         (no_response("11.22.1.1"), "behind_nat", "a router or a firewall is blocking you"),
         (no_response("10.0.0.2"), "private_address", "own network. To play between homes, the host needs"),
-        (no_response("192.168.1.11"), "private_address", "On the same network, check the firewall"),
+        (no_response("192.168.1.11"), "private_address", "The host's firewall may be blocking it"),
         (no_response("127.0.0.1"), "private_address", "only on the computer that created it"),
         (no_response("10.0.0.2", relay=relay_client(is_registered=True), is_absent=True), "game_ended", "ended"),
         (no_response("10.0.0.2", relay=relay_client(is_registered=True)), "ticket_refused", "no longer valid"),
@@ -204,6 +205,16 @@ def test_with_port_mapping_the_lobby_offers_the_ticket_instead_of_a_relay(tmp_pa
     client.config = replace(client.config, map_port=True)
     desk.game.show(Lobby(desk.game))
     assert "can try the ticket" in shown(desk) and "set a relay" not in shown(desk)
+
+
+def test_the_crash_warning_names_a_player_who_has_no_vote_yet():
+    status = replace(status_of(table_of(3, 0)), failures_survived=0)
+    *voters, newcomer = status.members
+    status = replace(status, members=(*voters, replace(newcomer, kind="learner", votes=False)))
+    warning = CrashWarning()
+    for now in (0, WARN_AFTER_S):
+        warning.update(status, now)
+    assert warning.text == BEHIND.format(newcomer.name)
 
 
 def test_an_unknown_relay_problem_is_shown_as_it_is():
