@@ -50,6 +50,7 @@ HostingEvent = (
     | rooms.MovesDiscarded
     | rooms.MoveRejected
     | rooms.EventsMissed
+    | rooms.PlayerRefused
     | rooms.ReachChanged
     | rooms.RulesDiffer
     | rooms.RoomClosed

@@ -91,6 +91,10 @@ class MemberInternals:
         """Add a person who is not a member to `GenerationMet.kicked`, for forks before the entry at `index`."""
         self._parts.meetings.kicks.record(LogIndex(index), name)
 
+    def watch_refusals(self, on_refused: Callable[[str, str], None]) -> None:
+        """Set `JoinApproval.on_unsuitable`."""
+        self._parts.approval.on_unsuitable = on_refused
+
     def mark_ended(self, has_ended: bool) -> None:
         """Set `GenerationMeetings.has_ended`."""
         self._parts.meetings.has_ended = has_ended

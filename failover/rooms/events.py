@@ -95,6 +95,22 @@ class PlayerChanged(_WithText):
 
 
 @dataclass(frozen=True)
+class PlayerRefused:
+    """A player with the code or the ticket could not join, as when the game is full or has another version.
+
+    Only the host gets this event, and only once if that player tries again with the same result.
+    """
+
+    name: str
+    """The name that the player has typed."""
+    reason: str
+    """The message that the player got."""
+
+    def __str__(self) -> str:
+        return f'{self.name} could not join, and was told: "{self.reason}"'
+
+
+@dataclass(frozen=True)
 class SeatRequested:
     """A phone without the guest's token has asked for a guest's seat. Only an owner gets this event.
 
@@ -342,6 +358,7 @@ RoomEvent = (
     | GameEvent
     | EventsMissed
     | PlayerChanged
+    | PlayerRefused
     | SeatRequested
     | SeatMoved
     | MoveRejected

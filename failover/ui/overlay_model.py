@@ -19,6 +19,7 @@ from failover.rooms import (
     OutOfSync,
     Player,
     PlayerChanged,
+    PlayerRefused,
     ReachChanged,
     Reply,
     Room,
@@ -42,6 +43,7 @@ _SHOWN_AS_THEY_ARE = (
     MoveRejected
     | OutOfSync
     | PlayerChanged
+    | PlayerRefused
     | ReachChanged
     | RulesDiffer
     | RulesFailed

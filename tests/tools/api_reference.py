@@ -59,7 +59,7 @@ PAGES = {
         " resume_room open_room list_rooms saved_rooms SavedRoom is_tryout GameTypes Room Reply"
         " StateChanged PhaseChanged GameEvent"
         " EventsMissed PlayerChanged SeatRequested SeatMoved MoveRejected RulesFailed HostMigrated"
-        " RulesDiffer ReachChanged Paused Resumed Split"
+        " PlayerRefused RulesDiffer ReachChanged Paused Resumed Split"
         " SplitEnded MovesDiscarded OutOfSync RoomClosed RoomEvent LocalRoom",
         package="failover.rooms",
     ),

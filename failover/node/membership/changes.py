@@ -315,6 +315,7 @@ class MembershipChanges:
             self._session.refuse(caller, "the invite is used up, expired or closed; ask for a new ticket")
         elif (reason := self._unsuitability(action, cluster_info)) is not None:
             self._session.refuse(caller, reason)
+            self._approval.on_unsuitable(action.info.sanitized().name, reason)
         else:
             return False
         return True

@@ -9,6 +9,7 @@ callback for the decision. A game with its own event loop can therefore answer f
 request leaves no task running.
 """
 
+from collections.abc import Callable
 from enum import Enum
 
 from failover.events import JoinRequested
@@ -58,6 +59,8 @@ class JoinApproval:
     """Tracks the joiners that are waiting for the application's approval."""
 
     def __init__(self, context: NodeContext) -> None:
+        self.on_unsuitable: Callable[[str, str], None] = lambda name, reason: None
+        """Receives each joiner that has a valid invite, but is refused for its program or for lack of a place."""
         self._settings = context.settings
         self._clock = context.surroundings.clock
         self._emit = context.events.put

@@ -36,7 +36,7 @@ from failover.rooms.host.referee import LiveSource, Referee
 from failover.rooms.host.stalls import STALL_S, off_the_clock
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
-from failover.rooms.protocol.answers import Answer, Outcome
+from failover.rooms.protocol.answers import Answer, Outcome, parse_answer_untrusted
 from failover.rooms.protocol.changes import RoomConverter, encode_change, encode_room
 from failover.rooms.protocol.commands import TICK_S, Command, Presence, encode_command, parse_command_untrusted
 from failover.rooms.protocol.play import record_of
@@ -75,6 +75,7 @@ class Proposer:
         streamed: The streamed states that this member has received.
         stream: Shows a state to all players. It returns False instead if this member is about to close.
         on_command: Receives each command, with the working states before and after it.
+        on_refused: Receives the name of a newcomer for whom the room has no place, and the reason.
     """
 
     def __init__(
@@ -89,6 +90,7 @@ class Proposer:
         streamed: StreamedStates,
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
+        on_refused: Callable[[str, str], None],
     ) -> None:
         self.schema = schema
         self._host = host
@@ -115,6 +117,7 @@ class Proposer:
         self._streamed = streamed
         self._stream = stream
         self._on_command = on_command
+        self._on_refused = on_refused
         self._checkpoints = Checkpoints(self._room, self._room)
         self._last_rejected: int | None = None
         """`RoomView.last_rejected` when the working state was last reset, or None before the first reset."""
@@ -138,7 +141,10 @@ class Proposer:
                 entry = self._entry(request.sender, plays=isinstance(command, commands.Tick))
                 if self._room.find(request.sender) is None:
                     self._people = None  # if the newcomer leaves at once, the list will look unchanged
-                await self._propose(entry, request)
+                proposal = await self._propose(entry, request)
+                refusal = parse_answer_untrusted(proposal.reply).outcome.error
+                if refusal and isinstance(entry, commands.Enter):
+                    self._on_refused(entry.name, refusal)
             else:
                 await self._propose(command, request, request.sender)
 

@@ -5,7 +5,7 @@ immutable values, and changes them only through its methods. The link itself own
 """
 
 import enum
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from typing import NoReturn
@@ -25,7 +25,7 @@ from failover import (
     WrongVersion,
 )
 from failover.node.member_internals import MemberInternals
-from failover.rooms.events import MovesDiscarded, RoomClosed
+from failover.rooms.events import MovesDiscarded, PlayerRefused, RoomClosed
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.copies import Copies
@@ -43,7 +43,7 @@ from failover.rooms.protocol.commands import Reclaim, Tick, WatcherTick
 from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
-from failover.rooms.protocol.versions import PROTOCOL_VERSION
+from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX, PROTOCOL_VERSION
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import Schema
@@ -52,6 +52,7 @@ from failover.rooms.stream.receiver import StateReceiver
 ENTRY_RETRY_S = 0.05
 CONVERSION_WAIT_S = 5.0
 HOST_MUST_UPDATE = "The host has an older version of the game, and must update it."
+REFUSALS_MAX = 64
 REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
 HOST_CANNOT_RECLAIM = (
@@ -116,6 +117,8 @@ class Link:
         self.reported_drop = 0
         """See `Summary.reported_drop`. `Arrival` sets this too."""
         self._plays = plays
+        self._refusals: deque[PlayerRefused] = deque(maxlen=REFUSALS_MAX)
+        """The latest refusals. They are compared by name, because each attempt has a new key."""
         self.state = LinkState.DETACHED
         self.misfit: WrongVersion | NotAdmitted | None = None
         """Why this program's rules or this player do not fit the room, if they do not. This is final."""
@@ -165,6 +168,7 @@ class Link:
         self._run += 1
         self._stored_index = member.status().durable_index
         self.connectivity.on_opened(member)
+        MemberInternals(member).watch_refusals(self.on_refused)
 
     async def run(self) -> None:
         """Enter the room and play. Returns if the member has stopped, or if there is a `misfit`."""
@@ -192,6 +196,13 @@ class Link:
             self.outbox.on_play_discarded(self._run - 1)
             count = count_discarded(event.kept_in, event.kept_entries)
             self.notifier.announce(MovesDiscarded(count, event.kept_in))
+
+    def on_refused(self, name: str, reason: str) -> None:
+        """Report that this host has refused a newcomer, unless that is a repetition."""
+        event = PlayerRefused(name, reason.replace(f"{OWN_SERVER_SUFFIX})", ")"))
+        if event not in self._refusals:
+            self._refusals.append(event)
+            self.notifier.announce(event)
 
     def on_misfit(self, error: WrongVersion | NotAdmitted) -> None:
         """End `run`, because this program's rules or this player do not fit the room."""

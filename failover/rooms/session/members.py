@@ -88,6 +88,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         streamed=link.streamed,
         stream=stream,
         on_command=runtime.on_command,
+        on_refused=link.on_refused,
     )
     tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
     if options.schema.is_streamed:

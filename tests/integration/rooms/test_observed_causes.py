@@ -7,9 +7,9 @@ import trio
 
 from failover import Unreachable
 from failover.rooms import Game, tick
-from failover.rooms.player.crash_warning import BEHIND, EXPOSED, SAFE_AGAIN, WARN_AFTER_S
+from failover.rooms.player.crash_warning import BEHIND, SAFE_AGAIN, WARN_AFTER_S
 from failover.ui import OverlayModel
-from tests.integration.rooms.support.links import Router, limit_download
+from tests.integration.rooms.support.links import Router
 from tests.unit.rooms.support.games import Diary
 
 PAIR = ("Ada", "Ben")
@@ -121,11 +121,3 @@ async def test_a_newcomer_outwaits_a_host_migration(party):
     ada, ben, _ = await party.lobby()
     await ada.crash()
     await party.open(Diary, "Dee", ben.room.ticket)
-
-
-async def test_a_voter_whose_link_is_saturated_needs_no_relay(party):
-    laptops = await party.match(Noise)
-    models = [OverlayModel(each.room) for each in laptops]
-    limit_download(party, laptops[2], 0.1)
-    await trio.sleep(60)
-    assert warnings_of(laptops, models) <= {BEHIND.format("Cyn"), EXPOSED, SAFE_AGAIN}

@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from failover import NotAdmitted, UsageError
-from failover.rooms import move
+from failover.rooms import PlayerRefused, move
 from failover.rooms.host.guest_presence import ABSENT_S
 from failover.rooms.host.guests import GUESTS_MAX
 from tests.integration.rooms.support.phones import Parlor
@@ -103,6 +103,7 @@ async def test_a_full_room_refuses_guests_and_players_but_not_screens(wifi):
     assert (response["status"], response["error"]) == (409, "The room is full.")
     with pytest.raises(NotAdmitted, match="full"):
         await wifi.screen("Ada", screen.room.ticket, plays=True)
+    assert screen.seen(PlayerRefused) == [PlayerRefused("Ada", "The room is full.")]
     await guests[0].call("start")
     assert (await wifi.phone(screen).join("E"))["error"] == "The match has already started."
     second = await wifi.screen("TV2", screen.room.ticket)
