@@ -62,7 +62,7 @@ class Availability:
         return self._idle_s >= self._poll_timeout_s
 
     def on_resigned(self, period: Period, reason: str, link: ServerLink) -> None:
-        """Record that the program cannot serve now."""
+        """Record that the program cannot serve now, or without a reason, that its server must be replaced."""
         self._resigned = period
         self._resignation = reason
         self._since_resignation_s = 0.0
@@ -92,6 +92,8 @@ class Availability:
             await self._find_successor(link)
         elif self._is_stalled:
             self._has_lost_role |= await _hand_over(link, _others_with(link, _WILLING))
+        elif self._script_ability is Ability.DOUBTFUL:
+            await _hand_over(link, _others_with(link, _HEALTHY))
         elif period.saves.has_saved:
             self._since_resignation_s = AVOID_S
 
@@ -100,7 +102,7 @@ class Availability:
         if await _hand_over(link, healthy):
             return
         # A learner must be promoted first, which happens only under a leader that stays for a while.
-        if self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
+        if self._resignation and self._since_resignation_s < (PROMOTION_S if healthy else RETRY_S):
             return
         if await _hand_over(link, _others_with(link, _WILLING)):
             return
@@ -114,7 +116,7 @@ class Availability:
             return self.script_status
         if self._is_stalled:
             return Status(Ability.UNRESPONSIVE)
-        if self._resigned is not None and self._resigned.host.is_running():
+        if self._resignation and self._resigned is not None and self._resigned.host.is_running():
             return Status(Ability.FAILED, self._resignation)
         return Status(Ability.RELUCTANT if self.is_last_choice else Ability.READY)
 
@@ -147,6 +149,12 @@ def unable_computers(link: ServerLink) -> dict[MemberId, str]:
         for member, status in statuses.items()
         if status.ability in UNABLE
     }
+
+
+def have_all_failed(link: ServerLink) -> bool:
+    """Return whether every connected player's computer, including this one, reports that it cannot serve."""
+    players = {link.member.id, *connected_players(link)}
+    return all(link.status_of(each).ability is Ability.FAILED for each in players)
 
 
 def connected_players(link: ServerLink) -> set[MemberId]:

@@ -3,7 +3,7 @@
 import trio
 
 import failover
-from failover import HostChanged
+from failover import HostChanged, MemberId
 from failover.hosting.availability import STEP_S, host_problem
 from failover.hosting.period import Period
 from failover.hosting.role import SLOW_SAVES, HostRole, Notice
@@ -35,6 +35,7 @@ class Coordinator(OwnServer):
 
     def on_linked(self, link: ServerLink) -> None:
         self._role.on_linked(link)
+        link.watch_restarts(self._on_restart_request)
 
     def on_event(self, event: failover.Event) -> None:
         self._role.on_event(event)
@@ -63,6 +64,10 @@ class Coordinator(OwnServer):
 
     async def finish(self) -> None:
         await self._role.finish()
+
+    def _on_restart_request(self, requester: MemberId, term: int) -> None:
+        if period := self._role.accept_restart(requester, term):
+            self._role.resign(period, "")
 
     async def _outlast_server(self, period: Period) -> None:
         """Another thread sets `served`, so it is polled."""

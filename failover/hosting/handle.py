@@ -11,6 +11,7 @@ from typing import Any, Self
 
 from failover import (
     BecomeHost,
+    Choice,
     Epoch,
     HostChanged,
     NotHost,
@@ -23,6 +24,7 @@ from failover.events import mark_for_fitness
 from failover.hosting.availability import describe_resignation
 from failover.hosting.locator import Destination, HostUnavailable
 from failover.hosting.period import Period
+from failover.hosting.restarts import request_restart
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.world import Keeper
 from failover.logs import player_logger
@@ -203,6 +205,19 @@ class Hosting:
         """
         return self._room.hand_over(player)
 
+    def restart_server(self) -> Reply[None]:
+        """Replace the server with a new one, on another computer if one can serve. Any player can do this.
+
+        This is the way out of a hang that the library cannot detect, such as a deadlock. The next server loads the
+        last save. With `server`, the computers that have given up on the script also try again.
+
+        The reply completes once there is a new host. If that fails, `MoveRejected` gives the reason.
+        """
+        role = self._role
+        reply: Reply[None] = Reply(worker=role.link.callbacks)
+        role.link.spawn("restart_server", lambda member: request_restart(role.link, role.locator), reply)
+        return reply
+
     @cached_property  # unlike a property, this lets a program assign an `address` of its own
     def address(self) -> tuple[str, int]:
         """With `server`, the loopback address at which the client reaches the current server, by TCP or UDP.
@@ -255,7 +270,8 @@ class Hosting:
 
         It can hold a warning that is not urgent: that the host's saves are failing or slow, or with `server`, that
         the previous server has failed, that a computer cannot take over, or that the connection is too slow for
-        the game. Once `has_ended` is true, it has the text of `ServerHost.end`.
+        the game. With `server`, a long wait or a doubtful server adds the choice "restart", which calls
+        `restart_server`. Once `has_ended` is true, it has the text of `ServerHost.end`.
         """
         if self._room.is_closed:
             return self._room.prompt
@@ -263,14 +279,17 @@ class Hosting:
             return None
         prompt = self._room.prompt
         problem = self._shown_problem()
-        if problem is not None and (prompt is None or not prompt.is_urgent):
-            return Prompt(problem.reason, prompt.choices if prompt else (), seconds_left=None, is_urgent=True)
         notice = self._role.notice
-        if notice is None or (prompt is not None and prompt.is_urgent):
+        if prompt is not None and prompt.is_urgent:
+            return prompt
+        choices = (*(prompt.choices if prompt else ()), *self._restart_choices())
+        if problem is not None:
+            return Prompt(problem.reason, choices, seconds_left=None, is_urgent=True)
+        if notice is None:
             return prompt
         if prompt is None:
-            return Prompt(notice.text, (), seconds_left=None, is_urgent=False)
-        return replace(prompt, text=f"{notice.text} {prompt.text}")
+            return Prompt(notice.text, choices, seconds_left=None, is_urgent=False)
+        return replace(prompt, text=f"{notice.text} {prompt.text}", choices=choices)
 
     @property
     def name(self) -> str:
@@ -346,6 +365,10 @@ class Hosting:
     def _poll_room(self) -> list[HostingEvent]:
         events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
         return [each for each in events if each != rooms.EventsMissed()]  # there is no `GameEvent`
+
+    def _restart_choices(self) -> list[Choice[Reply[None]]]:
+        offer = self._role.offer
+        return [Choice("restart", offer.label, offer.loss, 0, lambda _: self.restart_server())] if offer else []
 
     def _shown_problem(self) -> HostUnavailable | None:
         return self._problem

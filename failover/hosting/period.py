@@ -34,6 +34,8 @@ class Period:
         self.cannot_save = False
         """Whether the latest `Hosting.save` has raised an exception. Only that method writes this."""
         self.has_ended_for_fitness = False
+        self.restarted_by = ""
+        """The name of the player who has asked to replace this period's server."""
         self._changed = Signal()
         self.saves = SaveQueue(
             link.world,

@@ -8,10 +8,11 @@ from typing import Literal, NoReturn
 import trio
 
 import failover
-from failover import HostChanged
+from failover import HostChanged, MemberId
 from failover.hosting.availability import Availability
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
+from failover.hosting.restarts import Offer
 from failover.logs import player_logger
 from failover.node.member_internals import MemberInternals
 from failover.raft.effects import StopReason
@@ -54,11 +55,13 @@ class HostRole:
         self.destination: Destination | None = None
         self.problem: HostUnavailable | None = None
         self.notice: Notice | None = None
+        self.offer: Offer | None = None
+        """The choice that goes with the problem or the notice."""
         self.is_closing = False
         self._review_due = Signal()
 
     def resign(self, period: Period, reason: str) -> None:
-        """See `Hosting.resign`. Any thread may call this."""
+        """See `Hosting.resign`. A restart has no reason. Any thread may call this."""
 
         def report() -> None:
             self.availability.on_resigned(period, reason, self.link)
@@ -67,6 +70,17 @@ class HostRole:
 
         period.saves.stop(StopReason.HANDED_OVER.value)
         self.link.run_soon(report)
+
+    def accept_restart(self, requester: MemberId, term: int) -> Period | None:
+        """Return the period that a request must end, unless it is for another host or has been accepted before."""
+        period = self.period
+        name = next((each.name for each in self.link.people if each.id == requester), "")
+        if period is None or period.epoch.term != term or not period.host.is_running():
+            return None
+        if not name or period.restarted_by or self.is_closing:
+            return None
+        period.restarted_by = name
+        return period
 
     def on_linked(self, link: ServerLink) -> None:
         """See `OwnServer`."""
@@ -94,10 +108,15 @@ class HostRole:
         self._review_due.notify()
 
     def publish(
-        self, destination: Destination | None, problem: HostUnavailable | None, notice: Notice | None
+        self,
+        destination: Destination | None,
+        problem: HostUnavailable | None,
+        notice: Notice | None,
+        offer: Offer | None = None,
     ) -> None:
         """Replace what the program sees, and wake it if that has changed."""
-        if (destination, problem, notice) != (self.destination, self.problem, self.notice):
+        if (destination, problem, notice, offer) != (self.destination, self.problem, self.notice, self.offer):
+            self.offer = offer
             self.notice = notice
             self.destination = destination
             self.problem = problem

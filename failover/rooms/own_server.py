@@ -18,13 +18,14 @@ from typing import Any, NoReturn
 
 import trio
 
-from failover import Host, Member, Settings, UsageError, WrongVersion
+from failover import Host, Member, MemberId, Settings, UsageError, WrongVersion
 from failover.encoding.displayed_text import displayed_title
 from failover.node.recovery.pauses.outage_watch import check_delay
 from failover.rooms.game import Game, GameContext, Player
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.player.link import Link, LinkState
+from failover.rooms.player.live import SAVES_SLOW, THREAD_CRASHED
 from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.protocol.commands import TICK_S, Tick
 from failover.rooms.protocol.play import SAVE_RECORD
@@ -56,8 +57,8 @@ __all__ = [
 
 
 PROBLEM_SIZE_MAX = 400
-SAVE_REPORT_VALID_S = 2.0
-"""A host repeats its report of failing or slow saves four times a second, and several in a row may be lost."""
+REPORT_VALID_S = 2.0
+"""A host repeats a report, as of slow saves, four times a second, and several in a row may be lost."""
 
 
 class Ability(enum.Enum):
@@ -96,7 +97,9 @@ class ServerLink:
         self.run_soon = link.notifier.run_soon
         self.notify = link.notifier.notify
         self.next_change = link.notifier.next_change
+        self.spawn = link.spawn
         self.set_source_digest = link.copies.set_digest
+        self.request_restart = link.live.request_restart
         self._member = member
         self._link = link
 
@@ -220,16 +223,29 @@ class ServerLink:
     def has_failing_saves(self, member: bytes) -> bool:
         """Return whether another member has just reported that."""
         reported_at = self._link.live.saves_failed_at.get(member, -math.inf)
-        return trio.current_time() - reported_at < SAVE_REPORT_VALID_S
+        return trio.current_time() - reported_at < REPORT_VALID_S
 
     def report_slow_saves(self) -> None:
         """Report once that this computer's server has been waiting for a save for too long."""
-        self._link.live.report_slow_saves()
+        self._link.live.report(SAVES_SLOW)
 
     @property
     def has_slow_saves(self) -> bool:
         """Whether this or another computer has just reported that."""
-        return trio.current_time() - self._link.live.saves_slow_at < SAVE_REPORT_VALID_S
+        return trio.current_time() - self._link.live.reported_at[SAVES_SLOW] < REPORT_VALID_S
+
+    def report_crashed_thread(self) -> None:
+        """Report once that this computer's server has lost a thread or a task, which the game may need."""
+        self._link.live.report(THREAD_CRASHED)
+
+    @property
+    def has_crashed_thread(self) -> bool:
+        """Whether this or another computer has just reported that."""
+        return trio.current_time() - self._link.live.reported_at[THREAD_CRASHED] < REPORT_VALID_S
+
+    def watch_restarts(self, on_request: Callable[[MemberId, int], None]) -> None:
+        """Pass the sender and the term of every member's `request_restart` to a function."""
+        self._link.live.on_restart = on_request
 
     def _live_value(self, member: bytes) -> bytes:
         return self._link.live.latest(self.member.id).get(member, b"")

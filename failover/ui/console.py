@@ -117,12 +117,15 @@ class Console:
         ticket = state.ticket or (prompt.ticket if prompt else "")
         offers: dict[str, Callable[[], object]] = {f"/{each.name}": each.run for each in state.lobby_actions}
         offers |= {f"/{each.name}": each.choose for each in (prompt.choices if prompt else ())}
+        help_text = _HELP.format(_RESTART_HELP if state.restart else "")
         commands: dict[str, Callable[[], object]] = {
-            "/help": lambda: write(f"{_HELP}\n{describe_prompt(prompt)}".rstrip()),
+            "/help": lambda: write(f"{help_text}\n{describe_prompt(prompt)}".rstrip()),
             "/players": lambda: write(_describe_players(state)),
             "/ticket": lambda: write(ticket or "There is no ticket until the game is running."),
             "/kick": lambda: self._kick(argument.strip()),
         }
+        if state.restart:
+            commands["/restart"] = state.restart
         if command := (commands | offers).get(word.lower()):
             command()
         elif word.lower() in _SOMETIMES_AVAILABLE:
@@ -150,8 +153,9 @@ class Console:
 _HELP = """\
   /players    List the players, with ping, fitness and the next host.
   /kick NAME  Remove a player. Only the owner can do this.
-  /ticket     Show a long invitation, for friends whom the code does not reach.
+  /ticket     Show a long invitation, for friends whom the code does not reach.{}
   Press Ctrl+C to quit."""
+_RESTART_HELP = "\n  /restart    Restart a server that is stuck. Every player loses whatever it has not saved."
 _SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *HINTS)]
 
 

@@ -98,14 +98,17 @@ def _run_program(command: ClientCommand, hosting: Hosting, screens: Screens, *, 
     screens.add_overlay(hosting, "")
     client = hosting.launch_client(command, reconnects=reconnects)
     try:
-        while not client.has_quit:
+        while client.offer or not client.has_quit:
+            may_be_stuck = client.is_running and client.may_be_stuck
             try:
                 hosting.poll(FRAME_S)
                 if not screens.update(client):
                     return
             except KeyboardInterrupt:  # the client has received it too; a second one ends the wait
                 if _wait_for_exit(client):
-                    return
+                    if not may_be_stuck or hosting.has_ended:
+                        return
+                    client.ask_before_quitting()
     finally:
         client.permit(Permission.NOTHING)
         _wait_for_exit(client)  # or it would report that its connection has closed

@@ -123,6 +123,8 @@ class OverlayState:
     """A lasting problem with the network, which a notice has announced: that one player's crash would pause the
     game, or that port mapping has failed.
     """
+    restart: Callable[[], object] | None = field(default=None, compare=False, repr=False)
+    """`Hosting.restart_server`, or None if the game has no server of its own, or is over."""
 
 
 class OverlayModel:
@@ -188,6 +190,8 @@ class OverlayModel:
         if with_players or lobby_text:
             next_host = "" if crash_warning else game.next_host_name  # no computer may be able to take over
             players = _room_rows(game, next_host) if isinstance(game, Room) else _hosting_rows(game, next_host)
+        has_ended = isinstance(game, Hosting) and game.has_ended
+        is_over = has_ended or game.is_closed
         return OverlayState(
             code=code,
             ticket=game.ticket,
@@ -199,11 +203,12 @@ class OverlayModel:
             lobby_actions=lobby_actions,
             is_match_over=isinstance(game, Room) and game.phase == "over",
             is_closed=game.is_closed,
-            has_ended=isinstance(game, Hosting) and game.has_ended,
+            has_ended=has_ended,
             reach_text=self._reach_text() if code else "",
             needs_ticket=invitation.needs_ticket,
             is_alone=invitation.is_alone,
             warning=crash_warning or invitation.mapping_problem,
+            restart=game.restart_server if isinstance(game, Hosting) and not is_over else None,
         )
 
     def _reach_text(self) -> str:

@@ -33,6 +33,11 @@ NOTICES_MAX = 12
 DIALOG_WIDTH = 460
 ROW_HEIGHT = 42
 ROWS_PER_PAGE = 6
+RESTART = "restart"
+RESTART_TEXT = (
+    "Do this if the game is stuck. The server starts again from its last save, on another computer if possible. "
+    "Every player loses whatever it has not saved."
+)
 
 
 class _Notices:
@@ -82,8 +87,8 @@ class OverlayView(Screen):
         self._notices = _Notices()
         self._is_open = False
         """Whether the player has pressed the overlay's key, which shows the players and takes the keyboard."""
-        self._kicking = ""
-        """The ID of the player whose kick is waiting for a confirmation."""
+        self._confirming = ""
+        """What is waiting for a confirmation: `RESTART`, or the ID of the player to kick."""
         self._page = 0
         self._held: dict[str, bool] = {}
         """The keys that are down, and whether the overlay has taken each."""
@@ -99,7 +104,7 @@ class OverlayView(Screen):
         if now >= self._refresh_at:
             self._refresh_state()
             self._refresh_at = now + (PLAYERS_REFRESH_S if self._state.players else REFRESH_S)
-        selection = (self._hovered, self._selected, self._kicking, self._page, self._is_open)
+        selection = (self._hovered, self._selected, self._confirming, self._page, self._is_open)
         inputs = (self._state, self._notices.visible, selection, self._delay_s > 0, size)
         if inputs != self._laid_out:
             self._laid_out = inputs
@@ -141,7 +146,7 @@ class OverlayView(Screen):
         self._refresh_at = -math.inf
         if self._state.prompt is not None and not self._state.prompt.is_urgent:  # its choices are about to appear
             self._delay_clicks()
-        self._kicking = ""
+        self._confirming = ""
         self._selected = ""
         if self._is_open and self._state.lobby_actions and self._state.prompt is None:
             self._selected = "ready"  # this loses nothing, so it needs no Tab
@@ -173,14 +178,14 @@ class OverlayView(Screen):
         super()._copy(text, what)
         self._model.notify(f"The {what} is on the clipboard.")
 
-    def _ask_to_kick(self, player_id: str) -> None:
-        self._kicking = player_id
+    def _ask_to_confirm(self, subject: str) -> None:
+        self._confirming = subject
         self._selected = ""
         self._delay_clicks()
 
-    def _kick(self, kick: Callable[[], object]) -> None:
-        self._kicking = ""
-        kick()
+    def _confirm(self, action: Callable[[], object]) -> None:
+        self._confirming = ""
+        action()
 
     def _turn_page(self) -> None:
         self._page += 1
@@ -217,11 +222,15 @@ class OverlayView(Screen):
 
     def _dialog(self, size: Size) -> Card | None:
         state = self._state
-        kicking = next((each for each in state.players if each.id == self._kicking), None)
+        kicking = next((each for each in state.players if each.id == self._confirming), None)
         if state.prompt is not None and state.prompt.is_urgent:
             return self._centered(partial(self._prompt, state.prompt), size)
         if kicking is not None and kicking.kick is not None:
-            return self._centered(partial(self._confirmation, kicking.name, kicking.kick), size)
+            text = f"{kicking.name} is removed for good, and the game gets a new code."
+            return self._centered(partial(self._confirmation, "Kick", "this player", text, kicking.kick), size)
+        if self._confirming == RESTART and state.restart is not None:
+            build = partial(self._confirmation, "Restart", "the server", RESTART_TEXT, state.restart)
+            return self._centered(build, size)
         if self._shows_players:
             return self._centered(self._players, size)
         if not state.lobby_text:
@@ -282,7 +291,7 @@ class OverlayView(Screen):
             heading = "The game has ended"
         elif self._state.is_closed:
             heading = "You are no longer in the game"
-        elif any(map(prompt.find, ("keep", "rejoin", "reopen"))):
+        elif any(map(prompt.find, ("keep", "rejoin", "reopen", RESTART))):
             heading = "Choose how to continue"
         else:
             heading = "Please wait"
@@ -303,13 +312,13 @@ class OverlayView(Screen):
         card.add_text(hint, card.width / 2, card.y + 10, card.style.theme.hint, 12, align="center")
         card.y += 12 + GAP
 
-    def _confirmation(self, name: str, kick: Callable[[], object], style: Style) -> Card:
+    def _confirmation(self, verb: str, target: str, text: str, action: Callable[[], object], style: Style) -> Card:
         card = CardBuilder(style, DIALOG_WIDTH)
-        card.append_heading("Kick this player?", style.theme.warning)
-        card.append_paragraph(f"{name} is removed for good, and the game gets a new code.", style.theme.text)
+        card.append_heading(f"{verb} {target}?", style.theme.warning)
+        card.append_paragraph(text, style.theme.text)
         card.y += GAP
-        confirm = self._guarded(Button("confirm", "Kick", partial(self._kick, kick)))
-        card.append_buttons([Button("cancel", "Cancel", partial(self._ask_to_kick, "")), confirm])
+        confirm = self._guarded(Button("confirm", verb, partial(self._confirm, action)))
+        card.append_buttons([Button("cancel", "Cancel", partial(self._ask_to_confirm, "")), confirm])
         self._append_key_hint(card)
         return card.finish(border=style.theme.warning)
 
@@ -357,6 +366,8 @@ class OverlayView(Screen):
         ]
         if pages > 1:
             buttons.append(Button("page", f"Page {page + 1}/{pages}", self._turn_page))
+        if state.restart is not None and not (state.prompt and state.prompt.find(RESTART)):
+            buttons.append(Button(RESTART, "Restart server", partial(self._ask_to_confirm, RESTART)))
         if self._is_open and not self.caption:
             buttons.append(Button("close", "Close", self._toggle))
         card.append_buttons(buttons)
@@ -377,7 +388,7 @@ class OverlayView(Screen):
         has_details = self._is_open or bool(self.caption)
         if has_details and self._state.can_kick:
             if row.kick is not None:
-                kick = Button(f"kick {row.id}", "Kick", partial(self._ask_to_kick, row.id))
+                kick = Button(f"kick {row.id}", "Kick", partial(self._ask_to_confirm, row.id))
                 card.add_button(Rect(right - 48, middle - 13, 48, 26), kick, SMALL_SIZE)
             right -= 60
         if has_details:

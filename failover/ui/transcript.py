@@ -118,7 +118,8 @@ class Transcript:
     def _show_prompt(self, prompt: Prompt[Any] | None, now: float) -> list[str]:
         is_urgent = prompt is not None and prompt.is_urgent
         if prompt is not None and not is_urgent and not self.has_keyboard:
-            prompt = replace(prompt, choices=())
+            hint = " Press Ctrl+C for that choice." if prompt.find("restart") else ""
+            prompt = replace(prompt, text=prompt.text + hint, choices=())
         before = self.prompt
         self.prompt = prompt
         lines = [str(Resumed())] if self._has_printed_wait and not is_urgent else []
@@ -130,7 +131,8 @@ class Transcript:
         known = _sentences(_without_countdown(before.text)) if before else []
         if news := [each for each in _sentences(prompt.text) if _without_countdown(each) not in known]:
             lines.append(" ".join(news))
-            self._has_printed_wait = is_urgent and not prompt.choices and not self._is_paused
+            has_question = any(each.name != "restart" for each in prompt.choices)
+            self._has_printed_wait = is_urgent and not has_question and not self._is_paused
         elif before is not None:
             lines += _confirm_choice(before, prompt, has_keyboard=self.has_keyboard)
         if prompt.ticket and (before is None or before.ticket != prompt.ticket):

@@ -38,6 +38,8 @@ class Pipe:
         self.has_peer_closed_first = False
         self.on_data: Callable[[], None] = lambda: None
         """Called for each message from the other end."""
+        self.on_end: Callable[[], None] = lambda: None
+        """Called when either direction ends."""
         self._send = send
         self._socket: socket.socket | None = None
         self._reading = trio.CancelScope()
@@ -73,6 +75,7 @@ class Pipe:
         else:
             self.has_peer_closed_first |= not self.has_read_all
             self._has_peer_finished = True
+            self.on_end()
             self._arrived.notify()
             if frame.kind is Kind.RESET:
                 self.is_reset = True
@@ -112,6 +115,7 @@ class Pipe:
 
     def _finish_reading(self) -> None:
         self.has_read_all = True
+        self.on_end()
         self._send(Frame(Kind.FIN, self.connection))
 
     async def _read(self, sock: socket.socket, allows: Callable[[bytes], bool]) -> None:

@@ -89,8 +89,10 @@ class ServerEnd:
         """The number of accepted connections and of UDP sockets."""
         self.has_had_players = False
         self.on_probe: Callable[[Tunnel], None] = lambda tunnel: None
-        self.on_request: Callable[[], None] = lambda: None
+        self.on_request: Callable[[MemberId], None] = lambda player: None
         """Called for each message from a player."""
+        self.on_close: Callable[[], None] = lambda: None
+        """Called when either side ends a connection."""
         self.on_reply: Callable[[bytes], None] = lambda data: None
         """Receives each message from the server."""
         self._is_accepting = True
@@ -176,7 +178,8 @@ class ServerEnd:
         # The client's end can be done with a connection sooner.
         if self._is_accepting and len(tunnel.pipes) < 2 * CONNECTIONS_MAX:
             pipe = tunnel.add_pipe(connection)
-            pipe.on_data = self._note_request
+            pipe.on_data = partial(self.on_request, tunnel.peer)
+            pipe.on_end = self.on_close
             self._nursery.start_soon(self._serve_pipe, tunnel, pipe)
         else:
             tunnel.send(Frame(Kind.RESET, connection))
@@ -204,7 +207,7 @@ class ServerEnd:
         flows[number] = flow
         if len(flows) > FLOWS_MAX:
             flows.pop(next(iter(flows))).scope.cancel()
-        self.on_request()
+        self.on_request(tunnel.peer)
         flow.deliver(data)
 
     async def _serve_flow(self, tunnel: Tunnel, flows: dict[int, _Flow], number: int, flow: _Flow) -> None:
@@ -220,9 +223,6 @@ class ServerEnd:
         self.on_reply(data)
         tunnel.send_datagram(number, data)
 
-    def _note_request(self) -> None:
-        self.on_request()
-
     def _note_reply(self, data: bytes) -> bool:
         self.on_reply(data)
         return True
@@ -235,6 +235,7 @@ class ServerEnd:
             yield
         finally:
             self.open_count -= 1
+            self.on_close()
 
 
 async def _connect(sock: socket.socket, address: Endpoint) -> bool:

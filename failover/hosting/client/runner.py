@@ -14,7 +14,7 @@ import subprocess
 import sys
 from collections.abc import Callable
 from contextlib import suppress
-from typing import Any, cast
+from typing import Any, NoReturn, cast
 
 import trio
 
@@ -25,6 +25,7 @@ from failover.hosting.children import output
 from failover.hosting.children.containment import open_contained
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.terminal_modes import restoring_terminal
+from failover.hosting.restarts import RESTART
 from failover.rooms import Reply
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
@@ -32,6 +33,8 @@ from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 PROBE_TIMEOUT_S = 2.0
 SHORT_STALL_MEMORY_S = 1.0
 """Wi-Fi has many short stalls, so one counts only if the client exits this soon after it."""
+UNANSWERED_S = 5.0
+"""A player who presses Ctrl+C after waiting this long for an answer may want a new server rather than to quit."""
 CTRL_C_STATUSES = (-signal.SIGINT, 128 + signal.SIGINT, 0xC000013A)
 """How a process that Ctrl+C has ended appears on POSIX, under a shell script or Java, and on Windows."""
 
@@ -55,8 +58,10 @@ class LaunchedClient:
     """`run` must be running in the member's loop. Any thread may read the attributes, and call `permit`.
 
     Args:
-        changed: Notified of each new tunnel, and at least at each of the supervisor's steps.
+        changed: Notified of each new tunnel and answered probe, and at least at each of the supervisor's steps.
         is_stalled: Returns whether the traffic of an open tunnel is being held up.
+        has_crashed_thread: See `ServerLink`.
+        restart_server: See `Hosting`.
         late_s: An answer that takes this long reveals a shorter stall, on which the client may have timed out.
     """
 
@@ -70,10 +75,14 @@ class LaunchedClient:
         *,
         reconnects: bool,
         is_stalled: Callable[[], bool],
+        has_crashed_thread: Callable[[], bool],
+        restart_server: Callable[[], Reply[None]],
         late_s: float,
     ) -> None:
         self.is_running = False
         self.has_quit = False
+        self.may_be_stuck = False
+        """Whether the latest process's server, although it is running, may have stopped serving the game."""
         self.offer: Prompt[Reply[None]] | None = None
         """Asks whether to reopen the client or to quit."""
         self._command = command
@@ -83,6 +92,8 @@ class LaunchedClient:
         self._token = token
         self._reconnects = reconnects
         self._is_stalled = is_stalled
+        self._has_crashed_thread = has_crashed_thread
+        self._restart_server = restart_server
         self._late_s = late_s
         self._permission = Permission.NOTHING
 
@@ -101,11 +112,16 @@ class LaunchedClient:
             with suppress(trio.RunFinishedError):
                 self._token.run_sync_soon(self._changed.notify)
 
-    async def run(self) -> None:
-        """Start the client whenever it is needed, until the player quits."""
-        while not self.has_quit:
+    def ask_before_quitting(self) -> None:
+        """Make an offer for a client that Ctrl+C has ended. While it runs, a terminal can offer no restart."""
+        self._make_offer("was interrupted")
+
+    async def run(self) -> NoReturn:
+        """Start the client whenever it is needed. An offer keeps the game open even if `has_quit` is true."""
+        while True:
             tunnel = self._client_end.tunnel
-            if tunnel is None or tunnel.is_closed or self.offer or self._permission is not Permission.RUN:
+            is_wanted = self._permission is Permission.RUN and not self.offer and not self.has_quit
+            if tunnel is None or tunnel.is_closed or not is_wanted:
                 await self._changed.wait()
                 continue
             self._tunnel = tunnel
@@ -150,6 +166,8 @@ class LaunchedClient:
                 self._earlier_drops = self._client_end.drop_count
                 self._has_stalled = False
             self._has_stalled |= self._is_stalled()
+            is_unanswered = trio.current_time() >= self._tunnel.unanswered_since + UNANSWERED_S
+            self.may_be_stuck = is_unanswered or self._has_crashed_thread()
             if trio.current_time() >= self._tunnel.unacknowledged_since + self._late_s:
                 self._short_stall_at = trio.current_time()
             await self._changed.wait()
@@ -176,21 +194,20 @@ class LaunchedClient:
 
     async def _probe(self) -> bool:
         """Return whether the server answers promptly. A tunnel can outlast its server by seconds."""
-        answered = trio.Event()
+        tunnel = self._tunnel
+        earlier_count = tunnel.probe_count
 
-        def on_answer() -> None:
-            answered.set()
-            self._changed.notify()
+        def is_pending() -> bool:
+            return tunnel.probe_count == earlier_count and not tunnel.is_closed
 
-        self._tunnel.on_probe = on_answer
-        self._tunnel.send(PROBE)
+        tunnel.send(PROBE)
         late_at = trio.current_time() + self._late_s
         with trio.move_on_after(PROBE_TIMEOUT_S):
-            while not answered.is_set() and not self._tunnel.is_closed:
+            while is_pending():
                 await self._changed.wait()
-        has_answer = answered.is_set() and trio.current_time() < late_at
+        has_answer = tunnel.probe_count > earlier_count and trio.current_time() < late_at
         # Wait for the outcome of an outage, which the prompt explains meanwhile.
-        while not answered.is_set() and not self._tunnel.is_closed and self._is_stalled():
+        while is_pending() and self._is_stalled():
             await self._changed.wait()
         return has_answer
 
@@ -198,11 +215,16 @@ class LaunchedClient:
         labels = {"reopen": "Reopen it", "quit": "Quit the game"}
         choices = [Choice(cast("Any", name), label, "", 0, self._on_choice) for name, label in labels.items()]
         text = f"You are still in the game, but its program, {self._command.name}, {problem}."
+        if self.may_be_stuck:
+            text += " The server may be stuck."
+            choices.insert(0, Choice("restart", RESTART.label, RESTART.loss, 0, self._on_choice))
         self.offer = Prompt(text, tuple(choices), seconds_left=None, is_urgent=True)
 
     def _on_choice(self, choice: Choice[Reply[None]]) -> Reply[None]:
-        self.has_quit |= str(choice.name) == "quit"
+        self.has_quit = str(choice.name) == "quit"
         self.offer = None
+        if choice.name == "restart":
+            return self._restart_server()
         reply: Reply[None] = Reply()
         reply.set_result(None)
         return reply

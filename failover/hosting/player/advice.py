@@ -89,13 +89,13 @@ class Advice:
 
     def on_given_up(self) -> None:
         """See `Life.has_given_up`."""
-        verdict = f"after {FAILURES_MAX} failures, this computer will not run it again"
+        verdict = f"after {FAILURES_MAX} failures, this computer will not run it again until a player asks"
         if self._command.path is not None:
-            verdict += " until it is edited"
+            verdict += ", or it is edited"
         self._warn("given up", f"{self._name} keeps failing; {verdict}")
 
-    def on_edit(self) -> None:
-        """Report the next failure again, because the author is waiting to see whether the edit has helped."""
+    def on_retry(self) -> None:
+        """Report the next failure again, because the author is waiting to see whether an edit has helped."""
         self._failure = ""
 
     def review(self, server: Server, world: bytes | None, player_count: int) -> None:
@@ -124,7 +124,7 @@ class Advice:
         if self._play is None or self._play[0] is not server:
             self._play = server, UnsavedPlay()
         _, play = self._play
-        server.end.on_request = play.on_request
+        server.on_request = play.on_request
         server.end.on_reply = play.on_reply
         return play.step(world)
 

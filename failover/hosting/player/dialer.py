@@ -1,4 +1,4 @@
-"""Keeps this player's tunnel pointed at the server that the log names."""
+"""Keeps this player's tunnel pointed at the server that the log names, and times that server's silence."""
 
 from collections.abc import Callable
 from contextlib import suppress
@@ -9,7 +9,7 @@ import trio
 from failover import Closed, MalformedBytes, MemberId, Unreliable
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import End, Hello, Packet, encode, parse_untrusted
-from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
+from failover.hosting.carrier.tunnel import PROBE, RemoteTunnel, Tunnel
 from failover.node.member_internals import MemberInternals
 from failover.rooms.own_server import ServerLink
 from failover.util.signals import Signal
@@ -18,6 +18,8 @@ from failover.util.trio_tools import ki_protected
 HELLO_RETRY_MIN_S = 0.01
 HELLO_RETRY_MAX_S = 0.25
 HELLO_RETRY_GROWTH = 1.1
+PROBE_S = 0.5
+"""The time between two probes, by which `silent_s` can fall short of the player's wait."""
 
 
 @ki_protected
@@ -29,7 +31,7 @@ class Dialer:
 
     Args:
         connect_locally: Returns a tunnel to a server with this id, if it is listening on this computer.
-        changed: Notified whenever the server may have changed. The dialer notifies it of each new tunnel.
+        changed: Notified whenever the server may have changed. The dialer notifies it of each tunnel and answer.
     """
 
     def __init__(
@@ -42,8 +44,14 @@ class Dialer:
     ) -> None:
         self.is_suspended = False
         """While this is true, no new tunnel is opened."""
-        self.waiting_s = 0.0
-        """For how long there has been no tunnel to the current server."""
+        self.silent_s = 0.0
+        """For how long no server has answered: there has been no tunnel, or a probe has been in flight.
+
+        An open tunnel proves nothing, because it may lead to a server that is frozen or has lost its lease. Nor
+        does a lack of traffic, because an idle game has none.
+        """
+        self._is_probing = False
+        self._since_answer_s = 0.0
         self._link = link
         self._member = link.member
         self._internals = MemberInternals(link.member)
@@ -78,11 +86,16 @@ class Dialer:
             self._client.turn_away()
 
     def step(self, step_s: float) -> None:
-        """See `RemoteTunnel.step`."""
+        """Advance `silent_s`, and probe the server; see also `RemoteTunnel.step`."""
         tunnel = self._client.tunnel
         if isinstance(tunnel, RemoteTunnel) and not tunnel.is_closed:
             tunnel.step(step_s, is_relayed=self._internals.is_relayed(tunnel.peer), sharers=1)
-        self.waiting_s = 0.0 if self.tunnel is not None else self.waiting_s + step_s
+        self._since_answer_s += step_s
+        if self.tunnel is None or self._is_probing:
+            self.silent_s += step_s
+        elif self._since_answer_s >= PROBE_S:
+            self._is_probing = True
+            self.tunnel.send(PROBE)
 
     async def _keep_dialing(self) -> NoReturn:
         retry_s = HELLO_RETRY_MIN_S
@@ -114,6 +127,13 @@ class Dialer:
         self._server_id = server_id
         self._client.use(tunnel)
         tunnel.on_close = self._changed.notify
+        tunnel.on_probe = self._on_answer
+        self._on_answer()  # only a server that is running accepts a tunnel
+
+    def _on_answer(self) -> None:
+        self._is_probing = False
+        self._since_answer_s = 0.0
+        self.silent_s = 0.0
         self._changed.notify()
 
     def _on_message(self, message: Unreliable) -> None:

@@ -28,7 +28,7 @@ class ScriptHosting(Hosting):
 
     def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
         """Run the client of `launch`. Its offer then appears as the prompt, unless the game has an urgent one."""
-        self._launched = self._supervisor.launch_client(command, reconnects=reconnects)
+        self._launched = self._supervisor.launch_client(command, self.restart_server, reconnects=reconnects)
         return self._launched
 
     @property

@@ -20,7 +20,8 @@ does not matter in which order it notices a new epoch and a new log entry, or if
 
 A failure is the exception. `on_failure` leads from any phase to ABSENT, or after `FAILURES_MAX` in a row, to
 RETIRED. If this computer is the host, it must then resign, so that another one gets its turn. RETIRED lasts until
-the script is edited. A computer that has retired as a standby also gets one more attempt if it becomes the host.
+the script is edited, or a player asks for a restart. A computer that has retired as a standby also gets one more
+attempt if it becomes the host.
 """
 
 import enum
@@ -88,6 +89,8 @@ class Life:
         """The id of the latest claim."""
         self.served_s = 0.0
         """For how long the latest server has been SERVING."""
+        self.launching_s = 0.0
+        """For how long there has been no process that has reached `attach`."""
         self._new_id = new_id
         self._epoch: Epoch | None = None
         """The period in which the process is CLAIMING, STARTING or SERVING."""
@@ -101,6 +104,11 @@ class Life:
     def has_given_up(self) -> bool:
         """Whether becoming the host would cause no further attempt."""
         return self.phase is Phase.RETIRED and self._failed_in is not None
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the script is taking so long to reach `attach` that the other players cannot count on it."""
+        return self.launching_s >= START_TIMEOUT_S and self.phase in (Phase.ABSENT, Phase.LAUNCHING)
 
     def must_resign(self, epoch: Epoch | None) -> bool:
         """Return whether this computer must give up a period as host."""
@@ -117,6 +125,7 @@ class Life:
             case Phase.RETIRED if may_claim:
                 return self._enter(Phase.LAUNCHING, Action.LAUNCH)
             case Phase.LAUNCHING if facts.is_attached:
+                self.launching_s = 0.0
                 return self._enter(Phase.STANDBY)
             case Phase.STANDBY if may_claim:
                 self.server_id = self._new_id()
@@ -148,11 +157,17 @@ class Life:
         else:
             self.phase = Phase.RETIRED
 
-    def on_edit(self) -> bool:
-        """Record that the script has changed. Return whether it is launched again, which a server never is."""
-        if self.phase not in (Phase.RETIRED, Phase.STANDBY):
+    def on_restart(self, epoch: Epoch) -> None:
+        """Record that the host has ended its process for a player. It must resign, but has not failed."""
+        self._failed_in = epoch
+        self.phase = Phase.ABSENT
+
+    def retry(self) -> bool:
+        """Launch the script again, and return True, unless the process is a server or is starting normally."""
+        if self.phase not in (Phase.RETIRED, Phase.STANDBY) and not self.is_late:
             return False
-        self._failure_count = 0
+        if not self.is_late:  # a slow computer keeps its longer timeout
+            self._failure_count = 0
         self.phase = Phase.ABSENT
         return True
 
@@ -160,6 +175,8 @@ class Life:
         """Advance the timers. Return why the process has taken too long, or "". Steps exclude a freeze."""
         if self.phase is Phase.STOPPED:
             self.phase = Phase.ABSENT
+        if self.phase is Phase.LAUNCHING:
+            self.launching_s += step_s
         if self.phase is Phase.SERVING:
             self.served_s += step_s
             if self.served_s >= RECOVERED_S:

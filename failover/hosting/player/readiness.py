@@ -6,7 +6,7 @@ import trio
 
 from failover import WrongVersion
 from failover.hosting.children.command import Command
-from failover.hosting.player.phases import Life, Phase
+from failover.hosting.player.phases import START_TIMEOUT_S, Life, Phase
 from failover.hosting.player.process import ScriptProcess
 from failover.rooms.own_server import Ability, ServerLink, Status
 from failover.util.trio_tools import ki_protected
@@ -49,19 +49,29 @@ class Readiness:
             self._is_in_doubt = False
         if self._is_in_doubt:
             return Status(Ability.FAILED if self._life.has_given_up else Ability.DOUBTFUL, self.failure)
+        if self._life.is_late:
+            return Status(
+                Ability.DOUBTFUL, f"{self._command.name} has not started within {START_TIMEOUT_S:.0f} seconds"
+            )
         if phase is Phase.STANDBY and process.misfit:
             problem = process.misfit.partition(". ")[0].partition("; ")[0]  # the rest advises the author
             return Status(Ability.DOUBTFUL, f"{self._command.name} cannot load the world. {problem}")
         return None
 
     def retry_if_edited(self, process: ScriptProcess) -> bool:
-        """Discard a process that has failed if its source has changed since, and return whether that is so."""
-        has_failed = self._life.phase is Phase.RETIRED or process.misfit
-        if not has_failed or self._command.read_stamps() == process.stamps or not self._life.on_edit():
+        """Like `retry`, but only if the script's source has changed."""
+        return self._has_failed(process) and self._command.read_stamps() != process.stamps and self.retry(process)
+
+    def retry(self, process: ScriptProcess) -> bool:
+        """Discard a process that has failed or is late, and return whether that is so."""
+        if not self._has_failed(process) or not self._life.retry():
             return False
         process.kill()
         self.printed_failure = 0
         return True
+
+    def _has_failed(self, process: ScriptProcess) -> bool:
+        return self._life.phase is Phase.RETIRED or self._life.is_late or bool(process.misfit)
 
     async def check_world(self, process: ScriptProcess, link: ServerLink) -> None:
         """Update a standby's `misfit`. A class that it lacks can enter the world at any time."""

@@ -12,6 +12,7 @@ from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
+from failover.hosting.player.loops import LoopJudge, Verdict
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.save_queue import Save
 from failover.hosting.server import messages
@@ -50,6 +51,9 @@ class Server:
         self.has_saved = False
         self.ending = ""
         """The text of `ServerHost.end`, committed or not. From then on, the server outlasts its process."""
+        self.on_request: Callable[[], None] = lambda: None
+        """Called for each message from a player."""
+        self._loops = LoopJudge()
         self._is_stopped = False
         self._accepts_saves = True
         self._is_finishing_save = False
@@ -79,7 +83,7 @@ class Server:
         """Let the saves and the traffic flow. The caller has checked that this period's log names this server."""
         self._period = period
         self._submit()
-        self._send_clock()
+        self.process.send(self._read_clock())
         self._update_players()
         if self.end is not None:
             self.end.flush()
@@ -105,18 +109,23 @@ class Server:
             self.end.close()
 
     def step(self, step_s: float) -> None:
-        """Check the process, and disconnect the players who are gone."""
+        """Check the process and its threads, and disconnect the players who are gone."""
         has_answered = self.process.answered_count > self._answered_count or self.process.is_over
         self._answered_count = self.process.answered_count
         self.unresponsive_s = 0.0 if has_answered else self.unresponsive_s + step_s
         if self.process.answered_count == self.process.sent_count:
-            self._send_clock()
+            self.process.send(self._read_clock())
         if not self.has_lease():
             return
         if self.end is not None:
             self.end.step(step_s, HostInternals(self._period.host).is_relayed)
             self.end.flush()
         self.review_players()
+        verdict = self._loops.judge(trio.current_time())
+        if verdict is Verdict.OFFER:
+            self._link.report_crashed_thread()
+        elif verdict is Verdict.REPLACE:
+            self.process.fail(messages.Failed(self._loops.problem, is_printed=True))
 
     def find_fault(self, freeze_timeout_s: float) -> str:
         """Return why a server that was listening can no longer serve, or ""."""
@@ -151,7 +160,10 @@ class Server:
         if isinstance(message, Save) and self._accepts_saves:
             self.has_saved = True
             self._unconfirmed = message
+            self._loops.on_save(trio.current_time())
             self._submit()
+        elif isinstance(message, messages.SaverCrashed):
+            self._loops.on_crash(message, trio.current_time())
         elif isinstance(message, messages.End):
             self.ending = message.text
             self._changed.notify()
@@ -166,7 +178,13 @@ class Server:
                 is_open=lambda: self.has_lease() and self.unresponsive_s < FROZEN_S,
             )
             self.end.on_probe = self._on_probe
+            self.end.on_request = self._on_request
+            self.end.on_close = lambda: self._loops.on_close(trio.current_time())
             self._changed.notify()
+
+    def _on_request(self, player: MemberId) -> None:
+        self._loops.on_message(player, trio.current_time())
+        self.on_request()
 
     def _on_probe(self, tunnel: Tunnel) -> None:
         if tunnel not in self._probing:
@@ -175,7 +193,7 @@ class Server:
 
     async def _answer_probe(self, tunnel: Tunnel) -> None:
         """A server that is ending the game does not answer, so that the player stays to see the result."""
-        await self.process.request(messages.Flush())
+        await self.process.request(self._read_clock())
         self._probing.remove(tunnel)
         if not self.process.is_over and not self.ending:
             tunnel.send(PROBE)
@@ -192,10 +210,10 @@ class Server:
     def _send_packets(self, member: MemberId, packets: list[Packet]) -> None:
         HostInternals(self._period.host).send_stream((member, encode(each)) for each in packets)
 
-    def _send_clock(self) -> None:
+    def _read_clock(self) -> messages.Clock:
         is_running = self._period.host.is_running()
         time = self._period.host.time if is_running else 0.0  # the server's clock never goes back
-        self.process.send(messages.Clock(time, is_running))
+        return messages.Clock(time, is_running)
 
     def _update_players(self) -> None:
         connected = {each.id for each in self._link.member.members if each.is_connected}

@@ -1,4 +1,4 @@
-"""Runs the script's processes as `phases` decides, and explains every wait for a server to the player."""
+"""Runs the script's processes as `phases` decides, and publishes what the player must know about them."""
 
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager, suppress
@@ -10,14 +10,14 @@ import trio
 import failover
 from failover import Epoch, MalformedBytes, MemberId, Unreliable
 from failover.encoding.displayed_text import displayed_title
-from failover.hosting.availability import STEP_S, connected_players, host_problem, unable_computers
+from failover.hosting.availability import STEP_S, connected_players, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
-from failover.hosting.carrier.tunnel import RemoteTunnel, Tunnel
+from failover.hosting.carrier.tunnel import Tunnel
 from failover.hosting.children.command import Command
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
-from failover.hosting.locator import Destination, HostUnavailable
+from failover.hosting.locator import Destination
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
 from failover.hosting.player.advice import Advice
@@ -27,7 +27,8 @@ from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life,
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.player.readiness import Readiness
 from failover.hosting.player.server import Server
-from failover.hosting.role import SLOW_SAVES, HostRole, Notice
+from failover.hosting.player.waits import NOTICE_S, SILENT_S, WAIT_S, Explanation, Waits
+from failover.hosting.role import HostRole
 from failover.hosting.server import messages
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals, MemberInternals
@@ -39,15 +40,8 @@ from failover.worlds import NO_WORLD, Loss, SavedWorld, WorldCodec
 
 log = player_logger()
 
-WAIT_S = 3.0
-"""After this long without a server, the client's connections are closed, so that it can show the prompt."""
-SILENT_S = 2.0
-"""A tunnel that works has traffic once a second."""
 OPENING_TIMEOUT_S = 30.0
-NOTICE_S = 5.0
-"""For how long the players see why the previous server failed, once the next one is running."""
 STANDBY_POLL_S = 1.0
-UNABLE_SHOWN_MAX = 2
 
 
 @ki_protected
@@ -88,9 +82,12 @@ class Supervisor(OwnServer):
 
         self._client: ClientEnd
         self._dialer: Dialer | None = None
+        self._waits: Waits
         self._announced: Tunnel | None = None
 
-    def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
+    def launch_client(
+        self, command: ClientCommand, restart_server: Callable[[], Reply[None]], *, reconnects: bool
+    ) -> LaunchedClient:
         """Run a client until the game closes. Any thread may call this."""
         client = LaunchedClient(
             command,
@@ -100,6 +97,8 @@ class Supervisor(OwnServer):
             self._token,
             reconnects=reconnects,
             is_stalled=lambda: self._role.link.is_paused or self._silent_s >= SILENT_S,
+            has_crashed_thread=lambda: self._role.link.has_crashed_thread,
+            restart_server=restart_server,
             late_s=MemberInternals(self._role.link.member).promise_s / 3,  # 0.27 s by default
         )
 
@@ -138,6 +137,7 @@ class Supervisor(OwnServer):
     def on_linked(self, link: ServerLink) -> None:
         self._role.on_linked(link)
         link.set_source_digest(self._process.source_digest)
+        link.watch_restarts(self._on_restart_request)
 
     def on_event(self, event: failover.Event) -> None:
         self._role.on_event(event)
@@ -147,6 +147,7 @@ class Supervisor(OwnServer):
     async def run(self) -> None:
         link = self._role.link
         dialer = self._dialer = Dialer(link, self._client, self._connect_locally, self._entropy, self._changed)
+        self._waits = Waits(link, self._client, dialer)
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(dialer.run)
@@ -198,7 +199,7 @@ class Supervisor(OwnServer):
         link = self._role.link
         tunnel = self._client.tunnel
         has_lost_host = False
-        if isinstance(tunnel, RemoteTunnel) and tunnel.silent_s >= SILENT_S:
+        if tunnel is not None and self._silent_s >= SILENT_S:
             has_lost_host = MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
         facts = EndFacts(
             text="" if link.is_rejoining else link.ending,
@@ -303,6 +304,15 @@ class Supervisor(OwnServer):
         self._update_status()
         self._advance()
 
+    def _on_restart_request(self, requester: MemberId, term: int) -> None:
+        if self._readiness.retry(self._process):
+            self._advice.on_retry()
+            self._update_status()
+        period = self._role.accept_restart(requester, term)
+        if period is not None and period.stop_reason:  # `_run_period` has returned, or is asleep
+            self._role.resign(period, "")
+        self._changed.notify()
+
     def _update_status(self) -> None:
         status = Status(Ability.ENDED) if self.ending.text else self._readiness.status(self._process)
         self._role.availability.script_status = status
@@ -314,7 +324,7 @@ class Supervisor(OwnServer):
         while True:
             await trio.sleep(STANDBY_POLL_S)
             if self._readiness.retry_if_edited(self._process):
-                self._advice.on_edit()
+                self._advice.on_retry()
                 self._advance()
             else:
                 await self._readiness.check_world(self._process, self._role.link)
@@ -334,6 +344,7 @@ class Supervisor(OwnServer):
         self._codec.constants_digest = standby.constants_digest
         self._codec.types_digest = standby.attached.types_digest if standby.attached else ""
         if waiting.cancelled_caught:
+            self._life.launching_s = START_TIMEOUT_S
             log.warning("%s has not called failover.hosting.attach() yet", self._command.name)
 
     # --- hosting ---
@@ -357,6 +368,8 @@ class Supervisor(OwnServer):
                 elif server is not None and server.ending and server.has_lease():
                     await period.flush_earlier()
                     await period.log.end(server.ending)
+                elif period.restarted_by:
+                    await self._end_for_restart(period)
                 elif life.phase is Phase.CLAIMING:
                     server_id = life.server_id
                     await period.flush()  # an earlier server of this period may have left a save
@@ -370,9 +383,25 @@ class Supervisor(OwnServer):
                 else:
                     await self._changed.wait()
                 self._advance()
+            await self._resign(period)
+
+    async def _resign(self, period: Period) -> None:
+        if period.restarted_by:
+            failure = ""
+            report = f"{period.restarted_by} has restarted the server."
+        else:
             failure = self._readiness.failure
-            await period.log.set_server(b"", f"{link.name}'s server has stopped: {failure}.")
-            self._role.resign(period, failure)
+            report = f"{self._role.link.name}'s server has stopped: {failure}."
+        await period.log.set_server(b"", report)
+        self._role.resign(period, failure)
+
+    async def _end_for_restart(self, period: Period) -> None:
+        if self._server is not None:
+            await self._server.flush()
+        if self._server is None or not self._server.ending:
+            self._stop_server()
+            self._process.kill()
+            self._life.on_restart(period.epoch)
 
     def _on_roster(self) -> None:
         self._advance()
@@ -407,9 +436,10 @@ class Supervisor(OwnServer):
             self._step_ending()
             self._advance()
             dialer.step(STEP_S)
-            if dialer.is_suspended or dialer.waiting_s >= WAIT_S:
-                self._client.turn_away()
-            if dialer.waiting_s >= OPENING_TIMEOUT_S:
+            self._waits.step()
+            if dialer.is_suspended or self._waits.is_hopeless:
+                self._client.turn_away()  # so that a client that blocks can show the prompt
+            if dialer.silent_s >= OPENING_TIMEOUT_S:
                 self._settle()
             self._update_status()
             # The role depends on the script, not on the client, which may block for as long as it likes.
@@ -420,9 +450,9 @@ class Supervisor(OwnServer):
     def _check_script(self, *, is_paused: bool) -> None:
         fault = self._life.step(STEP_S, self._epoch, is_paused=is_paused)
         if self._server is not None:
-            self._server.step(STEP_S)
             self._advice.review(self._server, self._role.link.world, len(self._role.link.people))
             fault = fault or self._server.find_fault(self._freeze_timeout_s)
+            self._server.step(STEP_S)  # this can end the server
         if fault:
             causes = self._process.mistakes.values() if self._life.phase is Phase.STARTING else ()
             self._process.fail(messages.Failed("; it ".join([fault, *(each.text for each in causes)])))
@@ -435,55 +465,27 @@ class Supervisor(OwnServer):
 
     @property
     def _silent_s(self) -> float:
-        """For how long the current server has not answered."""
-        tunnel = self._dialer.tunnel if self._dialer else None
-        remote_s = tunnel.silent_s if isinstance(tunnel, RemoteTunnel) else 0.0
-        return max(remote_s, self._server.unresponsive_s if self._server else 0.0)
+        return self._dialer.silent_s if self._dialer else 0.0
 
     def _publish(self) -> None:
         link = self._role.link
         host = self._role.locator.host
         destination = self._role.destination
-        problem = None
-        notice = ""
+        explanation = Explanation()
         self._advance_ending()
         self.unable = unable_computers(link)
         if link.is_paused or self.ending.text:
             self._settle()
-        elif link.ending:
-            pass
-        elif host is not None and self._dialer is not None:
+        elif not link.ending and host is not None and self._dialer is not None:
             tunnel = self._dialer.tunnel
             if tunnel is not None and tunnel is not self._announced and tunnel.peer == host.host:
                 self._announced = tunnel
                 destination = Destination(host, LOOPBACK)
-            notice = displayed_title(link.server_failure[: 2 * PROBLEM_SIZE_MAX])
-            is_silent = self._silent_s >= WAIT_S
-            problem = host_problem(host, link)
-            if problem is not None or tunnel is not None:
+            explanation = self._waits.explain(host, self.unable)
+            if explanation.problem is not None or tunnel is not None:
                 self._settle()
-            if problem is None and (is_silent or (tunnel is None and self._dialer.waiting_s >= WAIT_S)):
-                leader = MemberInternals(link.member).latest_leader  # after an outage, `host` is the old one
-                name = next((each.name for each in link.people if each.id == leader), host.name)
-                problem = HostUnavailable(name, f"{notice} Waiting for the server on {name}'s computer.".strip())
-            if not notice and trio.current_time() < self._client.refused_at + NOTICE_S:
-                notice = f"The server on {host.name}'s computer is not accepting connections."
-            # The tunnel leads to the former host until the log names the next server.
-            if not notice and isinstance(tunnel, RemoteTunnel) and tunnel.is_slow and tunnel.peer == host.host:
-                notice = _describe_slow_link(host.name, is_relayed=tunnel.is_relayed)
-            if not notice and link.has_slow_saves:
-                notice = SLOW_SAVES
-            if not notice:
-                standbys = [sentence for member, sentence in self.unable.items() if member != host.host]
-                notice = " ".join(standbys[:UNABLE_SHOWN_MAX])
-        self._role.publish(destination, problem, Notice("server", notice) if notice else None)
+        self._role.publish(destination, *explanation)
 
     def _settle(self) -> None:
         if not self.settled.done():
             self.settled.set_result(None)
-
-
-def _describe_slow_link(host: str, *, is_relayed: bool) -> str:
-    if is_relayed:
-        return f"The game lags, because you reach {host} through a relay that cannot carry all of its traffic."
-    return f"The game lags, because the connection to {host} is too slow for it."

@@ -84,7 +84,10 @@ def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None
         return _ChildHost(Keeper("attach", state_types, setting.version, migrate, time.monotonic), setting)
     keeper = Keeper("attach", state_types, 1, migrate, time.monotonic)
     if parent_setting:
-        return _DebuggingHost(keeper, Descendant(messages.Setting.parse(parent_setting)).check)
+        descendant = Descendant(messages.Setting.parse(parent_setting))
+        stand_in = _DebuggingHost(keeper, descendant.check)
+        descendant.port = stand_in.address[1]
+        return stand_in
     host = _DebuggingHost(keeper, lambda method: None)
     log.warning("running without a game, for debugging; connect to %s:%d", *host.address)
     return host
@@ -289,7 +292,7 @@ class _ChildHost(ServerHost):
         """The latest message, and when it arrived."""
         self._latest_reading = 0.0
         self._started = threading.Event()
-        self._crashes = CrashWatch(self._on_crash)
+        self._crashes = CrashWatch(self._on_crash, self._on_saver_crashed)
         show_clock(keeper.codec.clocked, self._room_time)
         os.environ[messages.DESCENDANT_VARIABLE] = str(setting)
         codec = keeper.codec
@@ -351,7 +354,11 @@ class _ChildHost(ServerHost):
         if not self._is_forked:
             self._report(failed)
 
-    def _report(self, failed: messages.Failed) -> None:
+    def _on_saver_crashed(self, report: messages.SaverCrashed) -> None:
+        if not self._is_forked:
+            self._report(report)
+
+    def _report(self, failed: messages.Failed | messages.SaverCrashed) -> None:
         self._flush()
         reports.flush_stderr()
         self._send(failed)

@@ -11,7 +11,7 @@ import threading
 import time
 import traceback
 from contextlib import suppress
-from types import FrameType
+from types import FrameType, TracebackType
 from typing import NoReturn
 
 import psutil
@@ -23,6 +23,12 @@ from failover.hosting.server.reports import log_failed_call, report_failure
 
 IMPORT_POLL_S = 0.005
 PORT_CHECK_S = 1.0
+SERVING_CHECKS = 2
+"""A script with a guard may still bind its address at the top level, but its import then ends promptly."""
+NO_GUARD = (
+    "starts a multiprocessing worker, which runs the script's top level again; put the code that starts the pool "
+    'and the server under `if __name__ == "__main__":`'
+)
 
 
 def find_parent_setting() -> str:
@@ -61,14 +67,17 @@ class Descendant:
     """
 
     def __init__(self, setting: messages.Setting) -> None:
+        self.port = 0
+        """The stand-in's port."""
         self._setting = setting
         self._importer = threading.get_ident()
         self._import = _worker_import()
         self._import_threads: set[threading.Thread] = set()
         self._port_checked_at = time.monotonic()
-        self._watcher = threading.Thread(target=self._collect_threads, name="failover import", daemon=True)
+        self._watcher = threading.Thread(target=self._watch_import, name="failover import", daemon=True)
         if self._import is not None:
             self._watcher.start()
+            sys.excepthook = self._on_import_error
 
     def check(self, method: str) -> None:
         """Return only if the caller stems from a worker's import of the script, or is shutting down."""
@@ -90,9 +99,26 @@ class Descendant:
         top = sys._current_frames().get(self._importer)
         return top is not None and any(frame is self._import for frame, _ in traceback.walk_stack(top))
 
-    def _collect_threads(self) -> None:
+    def _on_import_error(
+        self, kind: type[BaseException], error: BaseException, frames: TracebackType | None
+    ) -> None:
+        """`multiprocessing` refuses to start a process during the import, and a pool then retries forever."""
+        sys.__excepthook__(kind, error, frames)
+        modules = [frame.f_globals.get("__name__") for frame, _ in traceback.walk_tb(frames)]
+        if kind is RuntimeError and modules[-1:] == ["multiprocessing.spawn"]:
+            report_failure(self._setting, messages.Failed(NO_GUARD))
+
+    def _watch_import(self) -> None:
+        """Without a guard, the worker serves on the stand-in's port, and the script waits for it forever."""
+        serving_count = 0
+        check_at = time.monotonic() + PORT_CHECK_S
         while self._is_importing():
             time.sleep(IMPORT_POLL_S)
+            if time.monotonic() >= check_at:
+                check_at = time.monotonic() + PORT_CHECK_S
+                serving_count += self.port in (own_ports() or ())
+                if serving_count >= SERVING_CHECKS and self._is_importing():
+                    report_failure(self._setting, messages.Failed(NO_GUARD))
         threads = set(threading.enumerate()) - {threading.main_thread()}
         self._import_threads = {each for each in threads if not each.name.startswith("failover ")}
 

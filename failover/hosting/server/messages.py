@@ -154,6 +154,17 @@ class Failed(NamedTuple):
         return zlib.crc32(self.problem.encode())
 
 
+class SaverCrashed(NamedTuple):
+    """A thread or a task that has saved many times has crashed. It may have been a game loop, or a handler."""
+
+    problem: str
+    """See `Failed`."""
+    save_ages_s: list[float]
+    """How long ago it made its latest saves, oldest first."""
+    has_player: bool
+    """Whether it has called `player_at`."""
+
+
 class Done(NamedTuple):
     """The child has handled one more message."""
 
@@ -162,7 +173,7 @@ class Done(NamedTuple):
 
 
 ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Ended | Flush
-FromChild = Attached | Listening | Save | End | Mistake | Loss | Misfit | Failed | Done
+FromChild = Attached | Listening | Save | End | Mistake | Loss | Misfit | Failed | SaverCrashed | Done
 Message = ToChild | FromChild
 
 _TYPES = {each.__name__: each for each in get_args(Message)}

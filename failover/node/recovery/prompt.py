@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
-ChoiceName = Literal["wait", "alone", "keep", "rejoin"]
+ChoiceName = Literal["wait", "alone", "keep", "rejoin", "restart"]
 
 
 @dataclass(frozen=True)

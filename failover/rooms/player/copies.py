@@ -17,7 +17,7 @@ from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
 from failover.util.signals import Poller
 
-PREFIX = bytes(8)
+PREFIX: bytes = bytes(8)
 """Starts each message, which thus sorts before every live value. Failover 0.7.0 takes it for a stale one."""
 QUESTION = b"?"
 ANSWER = b"!"

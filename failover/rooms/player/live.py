@@ -6,8 +6,8 @@ increases even across restarts, and then the encoded value. The value with the h
 In a streamed game, each member also tells the senders whether its program reads `Room.live`. One that does not
 gets only a few values a second, unless it is the host. A member whose rules do not stream sends no such notice,
 and so gets every value. A notice sorts before every key.
-A game's own server reports failing or slow saves in a notice: any value would mean that it has stopped.
-The messages of `copies` are notices too.
+A game's own server reports its lesser troubles in notices: any value would mean that it has stopped.
+The requests to restart it and the messages of `copies` are notices too.
 """
 
 import math
@@ -36,6 +36,10 @@ NOT_READING = b"\0"
 READING = b"\0\0"
 SAVES_FAILING = b"\0\0\0"
 SAVES_SLOW = b"\0\0\0\0"
+THREAD_CRASHED = b"\0\0\0\0\0"
+RESTART = copies.PREFIX + b"R"
+"""The term of the host whose server is meant follows."""
+TERM_SIZE = KEY_SIZE - len(RESTART)
 NOTICE_S = 2.0
 NOTICE_VALID_S = 5.0
 """A notice expires, because the program may be restarted with rules that do not stream."""
@@ -61,8 +65,9 @@ class LiveValues:
         """The latest message from each of the other people."""
         self.saves_failed_at: dict[bytes, float] = {}
         """When each member last sent `SAVES_FAILING`."""
-        self.saves_slow_at = -math.inf
-        """When any member, including this one, last sent `SAVES_SLOW`."""
+        self.reported_at = dict.fromkeys((SAVES_SLOW, THREAD_CRASHED), -math.inf)
+        """When any member, including this one, last sent these notices."""
+        self.on_restart: Callable[[MemberId, int], None] = lambda sender, term: None
 
         self._own = b""
         self._is_unsent = False
@@ -114,10 +119,16 @@ class LiveValues:
         """Send `SAVES_FAILING` to the other members, once."""
         self._send(SAVES_FAILING, "all")
 
-    def report_slow_saves(self) -> None:
-        """Send `SAVES_SLOW` to the other members, once."""
-        self.saves_slow_at = trio.current_time()
-        self._send(SAVES_SLOW, "all")
+    def report(self, notice: bytes) -> None:
+        """Send a key of `reported_at` to the other members, once."""
+        self.reported_at[notice] = trio.current_time()
+        self._send(notice, "all")
+
+    def request_restart(self, term: int) -> None:
+        """Call every member's `on_restart`, unless the message is lost."""
+        if self._member is not None:
+            self._send(RESTART + term.to_bytes(TERM_SIZE), "all")
+            self.on_restart(self._member.id, term)
 
     async def run(self, member: Member[RoomView]) -> NoReturn:
         """Send and receive values until canceled."""
@@ -205,11 +216,13 @@ class LiveValues:
             self._not_reading_until[sender] = now + NOTICE_VALID_S
         elif message == SAVES_FAILING:
             self.saves_failed_at[sender] = now
-        elif message == SAVES_SLOW:
-            self.saves_slow_at = now
+        elif message in self.reported_at:
+            self.reported_at[message] = now
         elif message == READING:
             if self._not_reading_until.pop(sender, None) is not None:
                 self._on_new_reader()
+        elif message.startswith(RESTART):
+            self.on_restart(sender, int.from_bytes(message[len(RESTART) : KEY_SIZE]))
         elif message.startswith(copies.PREFIX):
             self._on_digest(sender, message)
         elif message[:KEY_SIZE] > self._received.get(sender, b"")[:KEY_SIZE]:

@@ -1,8 +1,8 @@
 """A player whose game has a server script. Usage: OPTIONS, a JSON object for `share_hosting`.
 
 It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
-and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `wait SECONDS` and
-`limit BYTES_PER_S`.
+and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `restart`, `wait SECONDS`
+and `limit BYTES_PER_S`.
 """
 
 import json
@@ -50,11 +50,13 @@ def obey(hosting):
             }
             report("status", json.dumps(status))
         elif command == "wait":
-            from failover.hosting.player import supervisor  # a released library runs this program too
+            from failover.hosting.player import supervisor, waits  # a released library runs this program too
 
-            supervisor.WAIT_S = float(argument)
+            supervisor.WAIT_S = waits.WAIT_S = float(argument)
         elif command == "limit":
             tunnel.DIRECT_BYTES_PER_S = float(argument)
+        elif command == "restart":
+            hosting.restart_server()
         elif command == "choose":
             hosting.prompt.find(argument).choose()
         else:

@@ -31,7 +31,8 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
 
     async def answer_probe():
         await trio.sleep_until(end)
-        tunnel.on_probe()
+        tunnel.probe_count += 1
+        changed.notify()
 
     async def wait():
         client_end.contact_count += 1
@@ -43,7 +44,12 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
         yield SimpleNamespace(wait=wait)
 
     monkeypatch.setattr("failover.hosting.client.runner.open_contained", open_process)
-    tunnel = SimpleNamespace(is_closed=False, send=lambda frame: nursery.start_soon(answer_probe))
+    tunnel = SimpleNamespace(
+        is_closed=False,
+        probe_count=0,
+        unanswered_since=math.inf,
+        send=lambda frame: nursery.start_soon(answer_probe),
+    )
     client_end = SimpleNamespace(address=("127.0.0.1", 5000), tunnel=tunnel, contact_count=0, drop_count=0)
     changed = Signal()
     client = LaunchedClient(
@@ -54,6 +60,8 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
         trio.lowlevel.current_trio_token(),
         reconnects=False,
         is_stalled=lambda: False,
+        has_crashed_thread=lambda: False,
+        restart_server=None,
         late_s=0.3,
     )
     client.permit(Permission.RUN)

@@ -136,9 +136,15 @@ class Computer:
 
     def edit(self):
         is_server = self.process is not None and self.process.world is not None
-        if self.life.on_edit():
+        if self.life.retry():
             assert not is_server
             self.process = None
+
+    def restart(self):
+        if self.term is not None and not self.life.must_resign(self.term):
+            self.process = None
+            self.life.on_restart(self.term)
+            assert self.life.must_resign(self.term)
 
     def toggle_pause(self):
         self.is_suspended = not self.is_suspended
@@ -176,6 +182,7 @@ EVENTS = (
     "crash",
     "step",
     "edit",
+    "restart",
     "toggle_pause",
     "toggle_closing",
     "start_server",
@@ -321,3 +328,25 @@ def test_a_slow_script_does_not_fail_on_a_follower_or_during_a_pause():
     ada.advance()
     for epoch, is_paused in [(None, False), (1, True)]:
         assert not any(ada.life.step(STEP_S, epoch, is_paused=is_paused) for _ in range(1000))
+
+
+def test_a_standby_is_late_until_one_of_its_processes_has_attached():
+    ada = Game().computers[0]
+    ada.advance()
+    for _ in range(round(START_TIMEOUT_S / STEP_S)):
+        assert not ada.life.is_late
+        ada.step()
+    assert ada.life.is_late
+    ada.edit()
+    assert ada.process is None
+    ada.advance()
+    assert ada.life.is_late
+    assert ada.take_over()
+    assert not ada.life.is_late
+
+
+def test_restarts_never_retire_a_computer():
+    ada = Game().computers[0]
+    for _ in range(2 * FAILURES_MAX):
+        assert ada.take_over()
+        ada.restart()

@@ -106,7 +106,7 @@ PRIVATE_OUTSIDE_THE_LIBRARY = {
     "failover/ui/pyglet_keyboard.py": ("_display", "_event_text_symbol", "_key_names", "_view", "_x_ic"),
     "failover/ui/shared_input.py": ("_winapi",),
 }
-WITHOUT_IO = {"failover/hosting/player/phases.py", "failover/hosting/player/ending.py"}
+WITHOUT_IO = {f"failover/hosting/player/{name}.py" for name in ("phases", "ending", "loops")}
 ROOMS_FOR_HOSTING = {
     *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
     "failover.rooms.rules.type_codecs.TYPE_CODECS",

@@ -211,6 +211,17 @@ def test_a_kick_needs_a_confirmation_and_reaches_a_player_on_any_page(window):
     assert window.done == ["Player 27"]
 
 
+def test_a_restart_of_the_server_needs_a_confirmation(window):
+    window.show(restart=lambda: window.done.append("restart"), host_name="Ben")
+    for name in ("open", "restart"):
+        window.wait(0.2)
+        click(window.view, name)
+    window.wait(1)
+    assert window.done == []
+    click(window.view, "confirm")
+    assert window.done == ["restart"]
+
+
 def test_a_kept_split_is_small_and_its_choice_is_in_the_list_of_players(window):
     window.ask("rejoin", text="The game has split.", is_urgent=False)
     assert window.view.dialog is None

@@ -139,3 +139,11 @@ def test_a_player_who_cannot_type_after_keeping_a_game_learns_how_to_choose_agai
     kept = replace(asked, choices=(rejoin,), is_urgent=False)
     lines = [terminal.transcript.follow_prompt(each, now) for now, each in enumerate((asked, asked, kept, kept))]
     assert lines[-1] == ["You kept this game. To choose again, quit and continue it."]
+
+
+def test_a_wait_that_offers_a_restart_ends_with_a_line():
+    transcript = Transcript()
+    restart = Choice("restart", "Try again", "", 0, lambda choice: None)
+    prompt = Prompt("No computer can run the server.", (restart,), None, is_urgent=True)
+    assert transcript.follow_prompt(prompt, 0) == [prompt.text, "  Type /restart: Try again."]
+    assert transcript.follow_prompt(None, 1) + transcript.follow_prompt(None, 2) == [str(Resumed())]

@@ -211,36 +211,3 @@ def test_a_server_that_serves_from_other_threads_outlives_its_main_thread(start)
     ada = start(ATTACH, script)
     pid = ada.ask("")
     assert ada.connect().ask("") == ada.connect().ask("") == pid
-
-
-@pytest.mark.long
-def test_a_server_is_replaced_if_a_loop_that_started_with_the_match_crashes_but_not_if_a_player_does(start):
-    script = """
-        def play_match():
-            for _ in range(20):
-                host.save(["played"]).result()
-                time.sleep(0.01)
-            raise IndexError("a bug in the loop")
-
-        def handle(connection, address):
-            with connection, connection.makefile("rw") as stream:
-                while line := stream.readline().strip():
-                    host.save(world)
-                    time.sleep(0.01)
-                    if line == "play":
-                        threading.Thread(target=play_match, daemon=True).start()
-                    print(json.dumps([os.getpid(), world]), file=stream, flush=True)
-                raise ValueError("a player has left")
-
-        serve(socket.create_server(host.address), handle)
-    """
-    ada = start(ATTACH, script)
-    (pid,) = {ada.ask("move")[0] for _ in range(20)}
-    ada.clients.pop().close()
-    ada.expect("ValueError: a player has left")
-    assert ada.ask("move")[0] == pid
-
-    ada.clients[-1].send("play")
-    ada.expect("server.py crashed with IndexError: a bug in the loop")
-    ada.clients.pop().close()
-    assert ada.ask("move")[1] == ["played"]

@@ -163,7 +163,7 @@ def test_a_server_that_fails_everywhere_is_no_longer_restarted(game, names):
     players = [game.start(name, {"SCRIPT_FAULT": "crash"}) for name in names]
     for player in players:
         player.expect("after 3 failures, this computer will not run it again")
-        player.expect("prompt: .* cannot run the server: script_server.py crashed with RuntimeError: no map. Wait")
+        player.expect("prompt: No computer can run the server. .* crashed with RuntimeError: no map")
         player.connect().wait_until_closed()  # a blocking client gets to show the prompt
 
     cyn = game.start("Cyn")

@@ -1,14 +1,17 @@
 """`launch` without a window: when it restarts its client, when it quits, and when it asks."""
 
 import os
+import signal
 import sys
+import time
 from contextlib import ExitStack
 
 import psutil
 import pytest
 
 from failover.hosting import saved_games
-from tests.support.waiting import DEADLINE_S
+from failover.hosting.client.runner import UNANSWERED_S
+from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.launched import PUPPET, write_play
 from tests.system.support.program import Program
 from tests.system.support.script_game import wait_until_gone
@@ -150,6 +153,23 @@ def test_an_exit_is_not_a_quit_while_the_hosts_script_is_frozen(start):
     ben.next_line("Waiting for the server on Ada's computer")
     server.resume()
     ben.next_line(f"{OFFER}has closed, possibly because the connection was interrupted.")
+
+
+@pytest.mark.long
+@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot send Ctrl+C to one process")
+def test_ctrl_c_in_a_client_that_gets_no_answer_offers_to_restart_the_server(start):
+    ada = start()
+    connect(ada)
+    ada.type("send click", "release", "send hang")
+    ada.next_line("client has read release")
+    time.sleep(2 * UNANSWERED_S)  # a deadlock has no sign to wait for
+    ada.send_signal(signal.SIGINT)
+    ada.client.send_signal(signal.SIGINT)
+    ada.next_line(f"{OFFER}was interrupted. The server may be stuck.")
+    ada.type("/restart")
+    ada.next_line("Ada has restarted the server")
+    wait_for(lambda: ada.output.count("client started") > 1)
+    connect(ada, clicks=1)
 
 
 def test_a_client_that_reconnects_is_not_restarted(start):

@@ -34,6 +34,8 @@ def serve(connection):
                 connection.sendall(f"pid {os.getpid()}\n".encode())
             elif line == "bye\n":
                 return
+            elif line == "hang\n":
+                lock.acquire()
             elif line == "exit\n":
                 os._exit(0)
             else:
