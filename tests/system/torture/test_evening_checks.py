@@ -4,6 +4,7 @@ import pytest
 
 from tests.system.torture.programs.mine import World
 from tests.system.torture.support.checks import Verdict
+from tests.system.torture.support.claims import false_claims
 from tests.system.torture.support.evening_checks import PHONE_NAME, judge
 
 ROUND_ENDS = [100, 200]
@@ -27,7 +28,7 @@ def violations(records, history="Ada.1 bell.0 Ada.2"):
         world.add(entry)
     last = record("world", 201, **world.dump())
     verdict = Verdict()
-    judge([*records, last], ROUND_ENDS, verdict)
+    judge([*records, last], ROUND_ENDS, verdict, "room")
     return {kind for kind, count in verdict.counts.items() if count}
 
 
@@ -64,6 +65,7 @@ CASES = {
     "frozen view": (screens(ticks_per_frame=0), {"no reason"}),
     "pending move": (screens(pending="Ada.3"), {"no reason"}),
     "explained wait": (screens(ticks_per_frame=0, pending="Ada.3", prompt="Paused"), set()),
+    "unrelated prompt": (screens(ticks_per_frame=0, prompt="Ben's computer cannot take over."), {"no reason"}),
     "frozen program": (screens(ticks_per_frame=0, frame_s=1), set()),
     "stale map": (screens(is_whole=False), {"map"}),
     "new identity": (screens() + screens(id="b"), {"lost seat"}),
@@ -91,3 +93,22 @@ def test_what_the_players_saw_is_judged(case):
 )
 def test_a_faulty_history_is_detected(history, kind):
     assert kind in violations([], history)
+
+
+@pytest.mark.parametrize(
+    ("text", "actions", "is_true"),
+    [
+        ("Too many players are offline.", [("crash", "Ben", 90)], True),
+        ("Too many players are offline.", [("join slowly", "Ben", 90)], False),
+        ("Too many players are offline.", [("crash", "Ben", 101)], False),
+        ("Too many players are offline.", [("crash", "Ben", 70), ("recovered", "", 80)], False),
+        ("Too many players are offline.", [("crash", "Ben", 70), ("recovered", "", 95)], True),
+        ("Ben's computer cannot run the server.", [("hang the standby", "Ben", 90)], True),
+        ("Ben's computer cannot run the server.", [("hang the standby", "Cyn", 90)], False),
+        ("Ben's computer cannot run the server.", [("poison the moves", "Cyn", 90)], True),
+    ],
+)
+def test_a_cause_on_the_screen_must_have_been_injected(text, actions, is_true):
+    log = [{"action": action, "name": name, "at": at} for action, name, at in actions]
+    for shown in (record("screen", 100, prompt=text), record("notice", 100, text=text)):
+        assert bool(list(false_claims([shown], log))) != is_true

@@ -31,15 +31,12 @@ class LaunchedGame:
         """`launch` polls."""
 
     def dump(self):
-        self._request("dump")
-
-    def end(self):
-        self._request("end")
+        self.request("dump")
 
     def screen(self):
         return newest_note(self._records.with_suffix(".window")) or {"view": None, "pending": None}
 
-    def _request(self, word):
+    def request(self, word):
         draft = self._records.with_suffix(".draft")
         draft.write_text(word)
         draft.rename(draft.with_suffix(".request"))

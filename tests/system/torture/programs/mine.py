@@ -37,6 +37,8 @@ class World:
         self.length = 0
         self.digs = 0
         self.is_over = False
+        self.cargo = b""
+        """Makes the world slow to download."""
         self.last_moves = {}
         """Each client's last number and answer, by which the game's own server recognizes a retry."""
 
@@ -72,7 +74,8 @@ class World:
         """Return what a client draws, and whether the static map fits the rest of this world."""
         has_all_digs = sum(tile.depth for tile in self.map) == self.digs
         shares_tiles = all(cart.tile is self.map[int(cart.distance) % TILES] for cart in self.carts)
-        return {"ticks": self.ticks, "length": self.length, "is_whole": has_all_digs and shares_tiles}
+        is_whole = has_all_digs and shares_tiles
+        return {"ticks": self.ticks, "length": self.length, "is_whole": is_whole, "has_cargo": bool(self.cargo)}
 
 
 def tile_dug_by(entry):

@@ -1,14 +1,21 @@
 """The mine's server script. It takes moves over TCP, confirms each once it is saved, and sends views over UDP."""
 
 import json
+import os
 import socket
 import threading
 import time
 from contextlib import suppress
+from pathlib import Path
 
 from failover.hosting import attach
 from tests.system.torture.programs import mine
 from tests.system.torture.programs.hosted_game import STATE_TYPES
+from tests.system.torture.support.people import DELAY_FILE, POISON_FILE
+
+FOLDER = Path(os.environ["FAILOVER_ROOMS"])
+CARGO_SIZE = 500_000
+"""This takes ten seconds on a weak signal."""
 
 
 class Server:
@@ -56,15 +63,27 @@ class Server:
         with self._lock:
             if request == "dump":
                 return {"kind": "world", **self._world.dump()}
+            if request in ("load", "unload"):
+                self._world.cargo = os.urandom(CARGO_SIZE) if request == "load" else b""
+                return None
             self._world.is_over |= request == "end"
             if self._world.is_over:
                 return None
             assert request.startswith(f"{player.name}-"), f"{request} arrived on a connection of {player.name}"
+            _crash_if_poisoned()
             position = self._world.add_once(request)
             reply = self._host.save(self._world)
         reply.result()
         return {"kind": "confirmed", "entry": request, "position": position}
 
 
+def _crash_if_poisoned():
+    with suppress(FileNotFoundError):
+        os.write(os.open(FOLDER.with_name(POISON_FILE), os.O_WRONLY | os.O_APPEND), b"x")
+        os._exit(1)
+
+
 def main():
+    with suppress(FileNotFoundError):
+        time.sleep(float((FOLDER / DELAY_FILE).read_text() or 0))
     Server(attach(state_types=STATE_TYPES)).run()

@@ -1,7 +1,8 @@
 """A player's program: keeps making moves, and records everything that the ready-made screens would show.
 
-It reads these commands, each of which stands for a button: `kick NAME`, `choose NAME`, `close` and `leave`. The
-command `dump` records the world, and `end` asks a server script to end the game.
+It reads these commands, each of which stands for a button: `kick NAME`, `choose NAME`, `restart`, `close` and
+`leave`. The command `dump` records the world, and `hand_over NAME` calls that method. `end`, `load` and `unload`
+are requests to a server script.
 """
 
 import itertools
@@ -35,6 +36,7 @@ class Player:
         self._numbers = itertools.count(1)
         self._has_finished = False
         self._prompt = None
+        self._restart = None
         self._rows = ()
         """The prompt and the list of players as they were last drawn. Commands act only on these."""
 
@@ -108,6 +110,7 @@ class Player:
             self.record("notice", text=text)
         state = overlay.state()
         self._rows = state.players
+        self._restart = state.restart
         me = next((each for each in state.players if "You" in each.notes), None)
         self._draw(
             state.prompt,
@@ -141,8 +144,12 @@ class Player:
                 self._choose(name)
             case ["dump"]:
                 game.dump()
-            case ["end"]:
-                game.end()
+            case ["end" | "load" | "unload" as word]:
+                game.request(word)
+            case ["restart"] if self._restart:
+                self._restart()
+            case ["hand_over", name]:
+                handle.hand_over(name)
             case ["close"]:
                 self._has_finished = True
             case ["leave"]:

@@ -42,10 +42,7 @@ class ScriptGame:
         self._send_at = 0.0
 
     def dump(self):
-        self._request("dump")
-
-    def end(self):
-        self._request("end")
+        self.request("dump")
 
     def step(self):
         for event in self._hosting.poll():
@@ -62,7 +59,7 @@ class ScriptGame:
     def screen(self):
         return {"view": self._view, "pending": self._pending}
 
-    def _request(self, word):
+    def request(self, word):
         if self._connection:
             with suppress(OSError):
                 self._connection.send(word)

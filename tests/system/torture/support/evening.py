@@ -21,7 +21,8 @@ from tests.system.network.support.downloads import downloading
 from tests.system.network.support.lan import Lan
 from tests.system.torture.support import evening_checks
 from tests.system.torture.support.checks import Verdict
-from tests.system.torture.support.people import LAPTOP, PHONE, Person
+from tests.system.torture.support.claims import POISON, false_claims
+from tests.system.torture.support.people import LAPTOP, PHONE, POISON_FILE, Person
 from tests.system.torture.support.questions import count_questions
 from tests.system.torture.support.records import Notes, read_notes
 
@@ -41,10 +42,14 @@ DOWNLOAD_STREAMS = 4
 
 PHONE_FAULTS = ("freeze", "lose Wi-Fi", "weak Wi-Fi")
 FAULTS = (*PHONE_FAULTS, "crash", "lose power", "quit", "download")
-SCRIPT_FAULTS = (*FAULTS, "break the script")
+SCRIPT_FAULTS = (*FAULTS, "break the script", "slow the standby", "hang the standby", POISON)
 GAP_S = (0.0, 3.0)
 LASTS_S = (0.5, 2.0, 5.0, 12.0)
 """The longest fault outlasts both `continue_after_s` and the longest wait that needs no reason."""
+SLOW_LINK = {"kbit_per_s": 400, "loss_percent": 0}
+HANG_S = 3600.0
+GIVEN_UP_S = 6.0
+"""Every computer has given up once no poisoned server has crashed for this long."""
 RETRY_S = 2.0
 """How long a player waits before repeating a kick or a choice."""
 SPLITS_EVERY = 4
@@ -79,6 +84,7 @@ class Evening:
         """Players then use tickets, because a firewall drops the answers to a search for a short code."""
         self._faults = SCRIPT_FAULTS if workload == "script" else FAULTS
         self._fault_s = fault_s
+        self._has_long_script_faults = workload == "script" and fault_s >= LASTS_S[-1]
         self._rng = random.Random(f"{workload} {seed}")
         self._lan = Lan(WEB_SERVER + 1)
         self._log = Notes(folder / "faults.jsonl")
@@ -121,7 +127,9 @@ class Evening:
             self._lan.close()
         verdict.count("crashes", [failure for person in self._everyone for failure in person.failures])
         records = [record for person in self._everyone for record in person.records]
-        figures = evening_checks.judge(records, self._round_ends, verdict)
+        figures = evening_checks.judge(records, self._round_ends, verdict, self._workload)
+        actions = list(read_notes(self._folder / "faults.jsonl"))
+        verdict.count("false reason", false_claims(records, actions))
         return {
             "seed": self._seed,
             "minutes": self._minutes,
@@ -130,7 +138,7 @@ class Evening:
             "by_kind": verdict.counts,
             "actions": dict(self._counts),
             **figures,
-            **count_questions(records, list(read_notes(self._folder / "faults.jsonl"))),
+            **count_questions(records, actions),
             "longest_recovery_s": round(self._longest_recovery_s, 1),
             "evidence": str(self._folder),
         }
@@ -140,6 +148,9 @@ class Evening:
     def _play(self) -> None:
         until = time.monotonic() + 60 * self._minutes
         self._gather()
+        if self._has_long_script_faults:
+            self._hand_over_to_slow_standby()
+            self._poison_until_all_give_up()
         self._play_round([*self._faults, "join", "kick"])
         self._depart("leave")
         for number in itertools.count(1):
@@ -164,7 +175,10 @@ class Evening:
         creator = self._players[0]
         self._wait(lambda: creator.screen.get("view") and self._code, "the first match")
         self._join()
-        self._join()
+        if self._has_long_script_faults:
+            self._join_slowly()
+        else:
+            self._join()
         if self._workload == "room":
             phone = self._add(evening_checks.PHONE_NAME, PHONE_DEVICE, PHONE)
             phone.start(self._wait(lambda: creator.screen["url"], "the address for phones"))
@@ -197,6 +211,50 @@ class Evening:
         )
         self._note("continue alone", person)
         person.type("choose alone")
+
+    def _join_slowly(self) -> None:
+        """Let the third player download a large world over a slow link, while nobody is offline."""
+        self._recover()
+        self._set_cargo(True)
+        device = len(self._players)
+        self._lan.degrade(device, **SLOW_LINK)
+        self._join()
+        joiner = self._players[-1]
+        self._note("join slowly", joiner)
+        self._wait(lambda: joiner.screen.get("view"), "the slow download")
+        self._lan.degrade(device, **WIFI)
+        self._set_cargo(False)
+
+    def _set_cargo(self, has_cargo: bool) -> None:
+        creator = self._players[0]
+
+        def is_set() -> bool:
+            creator.type("load" if has_cargo else "unload")
+            self._sleep(0.5)
+            return (creator.screen.get("view") or {}).get("has_cargo") == has_cargo
+
+        self._wait(is_set, "the cargo")
+        since = time.monotonic()
+        self._wait(lambda: _has_played(creator, since), "the cargo's save")
+
+    def _hand_over_to_slow_standby(self) -> None:
+        """Move the host role before anyone can know that the successor is not ready."""
+        host = self._wait(lambda: next((each for each in self._players if each.screen["is_host"]), None), "a host")
+        successor = self._rng.choice([each for each in self._players if each is not host])
+        self._inject("slow the standby", successor, LASTS_S[-1])
+        self._note("hand over", host)
+        host.type(f"hand_over {successor.name}")
+        self._play_round([])
+
+    def _poison_until_all_give_up(self) -> None:
+        poison = self._folder / POISON_FILE
+        self._note(POISON, self._players[0])
+        poison.touch()
+        self._wait(lambda: poison.stat().st_size, "the first crash")
+        self._wait(lambda: time.time() >= poison.stat().st_mtime + GIVEN_UP_S, "the last crash")
+        poison.unlink()
+        self._log.add(at=time.monotonic(), action="repair", name=self._players[0].name)
+        self._recover()
 
     def _end_game(self) -> None:
         """Ask the server to end the game just before a fault, and wait until every screen shows the end."""
@@ -235,9 +293,11 @@ class Evening:
         self._round_ends.append(ended)
         self._raise_firewalls()
         self._log.add(at=ended, action="recovered", players=[each.name for each in self._players])
+        for person in self._away:
+            self._log.add(at=ended, action="away", name=person.name)
 
     def _help_players(self) -> None:
-        """Do what the players would: restart the game or its client, repeat a kick, and end a split."""
+        """Do what the players would: restart the game, client or server, repeat a kick, and end a split."""
         for person in list(self._players):
             if person.is_kicked and self._gives_up(person) and person not in self._outages:
                 person.kill()
@@ -255,12 +315,26 @@ class Evening:
             if "reopen" in person.screen.get("choices", ()):
                 self._note("reopen the client", person)
                 person.type("choose reopen")
+        self._restart_if_needed()
         undecided = [each for each in self._players if "rejoin" in each.screen.get("choices", ())]
         if undecided:
             person = min(undecided, key=lambda each: sum(flag for _, flag in each.screen["players"]))
             self._note("rejoin", person)
             person.type("choose rejoin")
         self._send_kicks()
+
+    def _restart_if_needed(self) -> None:
+        """Take an offered way out. A standby that still hangs needs the button in the list of players."""
+        offered = [each for each in self._players if "restart" in each.screen.get("choices", ())]
+        warned = [each for each in self._players if "has not started" in each.screen.get("prompt", "")]
+        if offered:
+            person = self._rng.choice(offered)
+            self._note("try again", person)
+            person.type("choose restart")
+        elif warned and not self._outages:
+            person = self._rng.choice(warned)
+            self._note("restart the server", person)
+            person.type("restart")
 
     def _gives_up(self, kicked: Person) -> bool:
         """A kicked player who can contact no current member cannot be refused, and never gets the new code."""
@@ -408,6 +482,12 @@ class Evening:
                     self._downloads[person].enter_context(downloading(self._lan, WEB_SERVER, person.device))
             case "break the script":
                 person.break_script()
+            case "slow the standby":
+                person.delay_script(min(lasts_s, self._fault_s))
+            case "hang the standby":
+                person.delay_script(HANG_S)
+            case "poison the moves":
+                (self._folder / POISON_FILE).touch()
 
     def _repair(self, person: Person) -> None:
         self._log.add(at=time.monotonic(), action="repair", name=person.name)
@@ -422,6 +502,10 @@ class Evening:
                 self._downloads.pop(person).close()
             case "break the script":
                 person.repair_script()
+            case "slow the standby" | "hang the standby":
+                person.stop_delaying_script()
+            case "poison the moves":
+                (self._folder / POISON_FILE).unlink(missing_ok=True)
         self._start(person)
 
     # --- waiting ---

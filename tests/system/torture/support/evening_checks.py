@@ -17,7 +17,7 @@ from tests.system.torture.support.checks import Verdict
 from tests.system.torture.support.people import Record
 
 PHONE_NAME = "Phone"
-UNEXPLAINED_MAX_S = 8.0
+UNEXPLAINED_MAX_S = {"room": 8.0, "hosting": 8.0, "script": 5.0}
 SCREEN_GAP_MAX_S = 0.3
 """A longer gap between two screens means that the program itself was frozen or starved."""
 PHONE_REPLY_S = 5.0
@@ -27,7 +27,7 @@ AUTOMATIC = ("bell", "lap")
 LAPS_WITHOUT_BELL_MAX = 10
 
 
-def judge(records: list[Record], round_ends: list[float], verdict: Verdict) -> dict[str, Any]:
+def judge(records: list[Record], round_ends: list[float], verdict: Verdict, workload: str) -> dict[str, Any]:
     """Add the violations to `verdict`, and return figures for the report.
 
     At each of `round_ends`, all players were in one game, whose world they recorded right afterward.
@@ -50,7 +50,7 @@ def judge(records: list[Record], round_ends: list[float], verdict: Verdict) -> d
     verdict.count("out of order", _out_of_order(history))
     verdict.count("events", (text for process in processes for text in _skipped_or_repeated_events(process)))
     verdict.count("map", _wrong_maps(kinds["world"], kinds["screen"]))
-    verdict.count("no reason", (text for seconds, text in waits if seconds > UNEXPLAINED_MAX_S))
+    verdict.count("no reason", (text for seconds, text in waits if seconds > UNEXPLAINED_MAX_S[workload]))
     verdict.count("lost seat", _changed_identities(kinds["screen"]))
     verdict.count("ending", _wrong_endings(kinds["screen"], kinds["confirmed"], judged_until))
     verdict.count("rules failed", map(str, kinds["RulesFailed"] + kinds["OutOfSync"]))
@@ -172,7 +172,9 @@ def _awaited_tick(screen: Record) -> str:
 
 
 def _reason(screen: Record) -> str:
-    return screen["prompt"] or screen.get("notice", "")
+    """A warning about a standby explains no wait."""
+    is_about_standby = re.match(r"\w+'s computer cannot take over", screen["prompt"])
+    return screen.get("notice", "") if is_about_standby else screen["prompt"] or screen.get("notice", "")
 
 
 def _changed_identities(screens: list[Record]) -> Iterator[str]:

@@ -16,6 +16,9 @@ from tests.support.paths import ROOT
 LAPTOP = (sys.executable, "-m", "tests.system.torture.programs.player")
 PHONE = ("node", "tests/system/torture/programs/phone.js")
 SCRIPT = "from tests.system.torture.programs.mine_server import main\n\nmain()\n"
+DELAY_FILE = "delay"
+POISON_FILE = "poison"
+"""While this is in the evening's folder, every move crashes the server, which then appends a character."""
 BROKEN_SCRIPT = "raise SystemExit(1)\n"
 
 Record = dict[str, Any]
@@ -88,6 +91,18 @@ class Person:
     def break_script(self) -> None:
         """Kill the standby or the server, and make each new one fail before it calls `attach`."""
         self._script.write_text(BROKEN_SCRIPT)
+        self._kill_script()
+
+    def delay_script(self, seconds: float) -> None:
+        """Kill the standby or the server, and make each new one wait above `attach`. Nothing is edited."""
+        self._script.with_name(DELAY_FILE).write_text(str(seconds))
+        self._kill_script()
+
+    def stop_delaying_script(self) -> None:
+        """A process that is waiting continues to wait."""
+        self._script.with_name(DELAY_FILE).write_text("0")
+
+    def _kill_script(self) -> None:
         with suppress(psutil.Error):
             for child in psutil.Process(self._process.pid).children(recursive=True) if self._process else ():
                 if child.cmdline()[-1:] == [str(self._script)]:
