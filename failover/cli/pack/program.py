@@ -383,10 +383,12 @@ def _run_pyinstaller(recipe: Recipe, work: Path) -> None:
                 unimported.append(module)
             else:
                 unimported += [each, f"{each}.__main__"]  # it may be a package
+    # PyInstaller searches its own environment anyway, and its version 7 refuses to be given a `site-packages`.
+    paths = [each for each in (*recipe.paths, *folders, _LIBRARY.parent) if each.name != "site-packages"]
     settings = {
         "name": recipe.name,
         "script": recipe.script,
-        "paths": [*recipe.paths, *folders, _LIBRARY.parent],
+        "paths": paths,
         "modules": [*loaded.split(), *unimported],
         "packages": recipe.packages,
         "data": recipe.data,

@@ -67,6 +67,11 @@ def test_every_package_has_the_version_of_the_library(packages):
         assert json.loads(files["package/package.json"][0])["version"] == failover.__version__
 
 
+def test_the_node_package_accepts_any_version_of_its_optional_peers(packages):
+    _, node, _ = packages
+    assert json.loads(node["package/package.json"][0])["peerDependencies"] == {"@types/node": "*"}
+
+
 def test_every_asset_of_the_unity_package_has_a_meta_file_with_its_own_guid(packages):
     files = {name: content for name, (content, _) in packages[2].items() if "Sidecar~" not in name}
     metas = {name for name in files if name.endswith(".meta")}
@@ -160,6 +165,16 @@ def test_a_module_that_a_dependency_imports_by_name_is_packed(run_spec, tmp_path
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
     mock = run_spec("linux-x64", "game", tmp_path / "game.py", lists_imports=True)
     assert {"loaded_by_name", "attr.validators"} <= set(mock.Analysis.call_args.kwargs["hiddenimports"])
+
+
+@pytest.mark.parametrize("name", ["site-packages", "checkout"])
+def test_pyinstaller_is_given_the_folders_of_packages_except_site_packages(run_spec, tmp_path, monkeypatch, name):
+    game = tmp_path / "games" / name / "cards"
+    game.mkdir(parents=True)
+    (game / "__main__.py").touch()
+    monkeypatch.setattr(program, "_LIBRARY", tmp_path / name / "failover")
+    _, *paths = run_spec("linux-x64", "game", game).Analysis.call_args.kwargs["pathex"]
+    assert paths == ([str(game.parent), str(tmp_path / name)] if name == "checkout" else [])
 
 
 @pytest.mark.parametrize("command", [["sidecar"], ["game", "demo_game"]])
