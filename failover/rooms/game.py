@@ -62,9 +62,10 @@ class Player:
     is_owner: bool = False
     """Whether the player may start a match early, add bots and kick players.
 
-    The owner is the connected person with the lowest seat, whichever computer is the host. In a game with guests,
-    the first connected person at a computer is an owner too, and so is every shared screen. In a listed room, a
-    screen that joins needs an owner's approval, unless no other connected computer is an owner.
+    The owner is the connected person with the lowest seat, whichever computer is the host. A latecomer who takes
+    a vacated seat ranks after the earlier players. In a game with guests, the first connected person at a computer
+    is an owner too, and so is every shared screen. In a listed room, a screen that joins needs an owner's
+    approval, unless no other connected computer is an owner.
     """
     is_bot: bool = False
     """Whether the seat was created by `Room.add_bot`. `Game.run_on_host` makes the moves of bots."""

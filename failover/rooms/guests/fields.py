@@ -55,7 +55,8 @@ def player_name(body: dict[str, Any]) -> str:
     if not displayed_title(name):
         raise HttpError(400, "Enter a name.")
     if len(name.encode()) > NAME_MAX:
-        raise HttpError(400, "That name is too long.")
+        fitting = name.encode()[:NAME_MAX].decode(errors="ignore")
+        raise HttpError(400, f"That name is too long. Shorten it from {len(name)} to {len(fitting)} characters.")
     return name
 
 

@@ -459,8 +459,10 @@ class Gateway:
         room = self._member.state.room
         owners = [each for each in room.people if each.is_owner and each.is_connected and not each.is_guest]
         place = " or ".join(f"{each.name}'s computer" for each in owners) or "a computer"
+        if any(each.id in room.watchers for each in owners):  # players do not know a screen's name
+            place = "the shared screen"
         requests = self._link.seat_requests
         if requests.url and not requests.is_shown and requests.pending(room, self._member.id):
             place = f"{self._link.name}'s computer, and open {requests.url} there"
-        advice = f"If it is you, this phone needs approval: show request {claim.number} at {place}."
-        return f"{NAME_TAKEN} {advice} Otherwise, choose another name."
+        advice = f"you can get your seat back: show request {claim.number} at {place}."
+        return f"{NAME_TAKEN} Choose a different one. If you were already playing under that name, {advice}"

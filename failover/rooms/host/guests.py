@@ -89,9 +89,10 @@ def is_taking_back(room: RoomState, token_hash: bytes, name: str) -> bool:
 
 
 def find_namesake(room: RoomState, name: str) -> Player | None:
-    """Return the person whose name looks like `name`. Of several, that is the one with exactly this name."""
-    similar = [each for each in room.people if is_same_name(displayed_title(each.name), displayed_title(name))]
-    return min(similar, key=lambda each: each.name != name, default=None)
+    """Return the person or else the bot whose name looks like `name`. Of several, prefer exactly this name."""
+    present = [each for each in (*room.players, *room.spectators) if not each.has_left]
+    similar = [each for each in present if is_same_name(displayed_title(each.name), displayed_title(name))]
+    return min(similar, key=lambda each: (each.is_bot, each.name != name), default=None)
 
 
 def remove(draft: Draft, guest: Player) -> None:

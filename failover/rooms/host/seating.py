@@ -58,7 +58,9 @@ def replace_member(draft: Draft, former_id: bytes, new_id: bytes) -> None:
 
     watchers = tuple(new_id if each == former_id else each for each in room.watchers)
     unapproved = {new_id if key == former_id else key: value for key, value in room.unapproved.items()}
-    room = draft.schema.with_new_id(replace(room, watchers=watchers, unapproved=unapproved), former_id, new_id)
+    seniors = tuple(new_id if each == former_id else each for each in room.seniors)
+    room = replace(room, watchers=watchers, unapproved=unapproved, seniors=seniors)
+    room = draft.schema.with_new_id(room, former_id, new_id)
     draft.room = room.seated(renamed(room.players), renamed(room.spectators))
 
 

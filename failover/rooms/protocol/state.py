@@ -185,6 +185,8 @@ class RoomState:
     """Whether a member with failover 0.7.0 has hosted with fewer fields than the types now have."""
     first_ids: dict[bytes, bytes] = field(default_factory=dict)
     """For each member that has replaced a damaged one in a game with a server, the id of the first one."""
+    seniors: tuple[bytes, ...] = ()
+    """The players who were seated before a latecomer took a vacated seat, ranked for ownership."""
 
     @property
     def stage(self) -> int:
@@ -246,7 +248,10 @@ class RoomState:
         spectators = list(spectators)
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
         strangers = [each for each in people if each.id in self.watchers and each.id in self.unapproved]
-        ranked = sorted((each for each in people if each not in strangers), key=lambda each: not each.is_connected)
+        seated = {each.id: each for each in players if not each.has_left}
+        seniors = [seated[key] for key in self.seniors if key in seated]
+        ranked = [each for each in (*seniors, *people) if each not in strangers]
+        ranked.sort(key=lambda each: not each.is_connected)
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
         owners += [each for each in ranked if each.id in self.watchers and each.id in self.gateways]  # the screens
         if not any(each.is_connected and not each.is_guest for each in owners):
@@ -268,6 +273,7 @@ class RoomState:
             expired=tuple(each for each in self.expired if each in ids),
             claims=tuple(each for each in self.claims if each.guest_id in ids),
             former_phones=tuple(each for each in self.former_phones if each.guest_id in ids),
+            seniors=tuple(each.id for each in seniors),
             first_ids={key: first for key, first in self.first_ids.items() if key in ids},
             unapproved={key: is_asking for key, is_asking in self.unapproved.items() if key in ids},
         )
@@ -298,11 +304,17 @@ class RoomState:
         own = [each for each in vacated if each.id == player.id]
         if self.phase == "over" or not self.free_seats(game):
             return None
+        room = self
         if len(players) < game.max_players and not own:
             players.append(player)
         else:
+            room = self._with_seniors()
             players[(own or vacated)[0].seat] = player
-        return self.seated(players, (each for each in self.spectators if each.id != player.id))
+        return room.seated(players, (each for each in self.spectators if each.id != player.id))
+
+    def _with_seniors(self) -> RoomState:
+        seated = [each.id for each in self.people if not each.is_spectator]
+        return replace(self, seniors=tuple(dict.fromkeys([*self.seniors, *seated])))
 
     def with_watcher(self, player: Player, game: Game[Any]) -> RoomState:
         """Return the room after a person has chosen to watch. Raises InvalidMove if that is not possible."""

@@ -1,5 +1,7 @@
 """`failover.js` keeps its seat and its place in the game across reloads, tabs and bad links."""
 
+from urllib.parse import urljoin
+
 import pytest
 
 from failover.rooms import create_room
@@ -208,7 +210,7 @@ def lose_token_and_ask(browser, room):
     assert browser.run("return room.formerNames") == []
     error = browser.run("return room.join('Ann').catch((error) => error.message)")
     (request,) = wait_for(lambda: (room.poll(), room.seat_requests)[1])
-    assert f"needs approval: show request {request.number}" in error
+    assert f"get your seat back: show request {request.number}" in error
     return request
 
 
@@ -239,6 +241,25 @@ def test_a_phone_whose_seat_has_moved_can_take_it_back(game, browser):
             browser,
             "other.status === 'joining' && !other.formerNames.length && other.notice.includes('has moved')",
         )
+
+
+def test_a_page_that_moves_to_the_origin_of_its_former_token_repeats_no_notice_and_keeps_its_seat(game, browser):
+    with create_room(game, name="TV", plays=False) as room:
+        play(browser, room)
+        former_storage = browser.run("return [{...localStorage}, {...sessionStorage}]")
+        room.approve(lose_token_and_ask(browser, room)).result()
+        until(browser, "room.notice.includes('moved to this phone') && requests.at(-1).event > 0")
+        last = browser.run("return requests.at(-1)")
+        browser.open(urljoin(room.url, "/failover.js"))  # the same origin, without a page that writes to storage
+        browser.run(
+            "[localStorage, sessionStorage].forEach((each, i) => Object.assign(each, arguments[i]))",
+            *former_storage,
+        )
+        browser.open(f"{room.url}#token={last['token']}&event={last['event']}")
+        until(browser, "room.status === 'connected'")
+        assert browser.run("return room.notice") == ""
+        browser.reload()
+        until(browser, "room.status === 'connected'")
 
 
 def test_neither_a_request_nor_a_new_seat_gets_its_token_from_a_link(game, browser):

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from failover.rooms import create_room, timer
+from failover.rooms import create_room, join_room, timer
 from tests.support.waiting import wait_for
 from tests.system.browser.support.phone_games import Eights, Words
 from tests.system.browser.support.phones import Phone
@@ -104,6 +104,7 @@ def test_typed_text_focus_and_a_tap_survive_state_changes(phone, open_room):
     room.send(Words.set_note, None)
     assert phone.value("Word") == "otter"
 
+    phone.browser.until("taps to count", lambda: phone.browser.run("return !document.querySelector('.settling')"))
     x, y = phone.browser.run(
         "const button = document.querySelector('#actions > button'); button.scrollIntoView({block: 'center'});"
         "const box = button.getBoundingClientRect(); return [box.x + box.width / 2, box.y + box.height / 2]"
@@ -113,6 +114,25 @@ def test_typed_text_focus_and_a_tap_survive_state_changes(phone, open_room):
     phone.until_shown("dog")
     phone.browser.mouse("mouseReleased", x, y)
     phone.until_shown("Ben knocked.")
+
+
+def test_a_new_stage_ignores_a_tap_and_unsent_text_moves_to_another_computer(phone, open_room):
+    room = open_room(Words)
+    with join_room(Words, room.ticket, name="Cyn", relay="") as other:
+        phone.join(room.url, "Ben" + "n" * 44)
+        phone.tap_on_sight("#actions > button")
+        room.start()
+        assert phone.tapped() == "nothing"
+        phone.fill("Word", "ott & er")
+        until(other, lambda: other.url)
+        origin = other.url.rpartition("/")[0]
+        seats = "return localStorage['failover.seats']"
+        phone.browser.until(
+            "the other address", lambda: origin.removeprefix("http://") in phone.browser.run(seats)
+        )
+        room.close()
+        phone.browser.until("the page to move", lambda: phone.browser.run("return location.origin") == origin)
+        assert phone.value("Word") == "ott & er"
 
 
 def test_a_large_or_odd_value_is_bounded_and_fits_the_screen(phone, open_room):

@@ -32,7 +32,7 @@ def test_a_seat_moves_between_phones_whichever_release_hosts_or_serves_them(tmp_
             post(old, "join", "a", name="Ann").raise_for_status()
             new.ask("start")
             wait_for(lambda: not new.ask("status")["connected"], "Ann to be away")
-            assert "needs approval" in post(old, "join", "b", name="Ann").json()["error"]
+            assert "show request" in post(old, "join", "b", name="Ann").json()["error"]
             page = wait_for(lambda: re.search(r"http://\S+", post(new, "poll", "b").json()["error"]))[0]
             action = re.search("/approve/[0-9a-f]+", httpx.get(page, trust_env=False).text)[0]
             httpx.post(page + action, headers={"origin": page}, timeout=DEADLINE_S, trust_env=False)

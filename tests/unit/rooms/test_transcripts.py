@@ -10,6 +10,7 @@ from failover.rooms.host import seating
 from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.changes import decode_room_untrusted
 from failover.rooms.protocol.commands import encode_command, parse_command_untrusted
+from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.schema import schema_of
 from tests.support.paths import RELEASED_DATA
 from tests.tools.room_transcripts import games
@@ -21,6 +22,12 @@ from tests.tools.room_transcripts.steps import STEP_S, Step, fingerprint
 def _screens_need_no_approval(monkeypatch):
     """In the releases, every screen in a listed room is an owner."""
     monkeypatch.setattr(seating, "needs_approval", lambda draft, newcomer: False)
+
+
+@pytest.fixture(autouse=True)
+def _only_the_seat_decides_who_owns_the_room(monkeypatch):
+    """In the releases, a latecomer in a vacated seat outranks the players in higher seats."""
+    monkeypatch.setattr(RoomState, "_with_seniors", lambda room: room)
 
 
 def transcripts(protocol, *releases):

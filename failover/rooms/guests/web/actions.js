@@ -3,10 +3,11 @@
 import { element, keyedList, setText } from "./dom.js";
 import { describe, humanize } from "./values.js";
 
+export const keyOf = (action) =>
+  JSON.stringify([action.move, action.preset, action.inputs.map((input) => [input.name, input.kind])]);
+
 /** Return a function that shows actions in `parent`. `send(action, inputs)` resolves to whether it succeeded. */
 export function actionList(parent, send) {
-  const keyOf = (action) =>
-    JSON.stringify([action.move, action.preset, action.inputs.map((input) => [input.name, input.kind])]);
   return keyedList(parent, keyOf, (action) => (action.inputs.length ? createForm : createButton)(action, send));
 }
 
@@ -25,6 +26,7 @@ function createForm(action, send) {
   const button = element("button", { className: action.is_lobby_move ? "move" : "primary", dir: "auto" });
   const node = element("form", { className: "card" }, ...fields.map((field) => field.node), button);
   const typed = [...node.querySelectorAll("input:not([type=checkbox])")];
+  typed.forEach((box, i) => (box.dataset.draft = `${keyOf(action)} ${i}`));
   node.onsubmit = whileBusy(node, async () => {
     const sent = typed.map((box) => box.value);
     const inputs = Object.fromEntries(action.inputs.map((input, i) => [input.name, fields[i].read()]));

@@ -130,8 +130,9 @@ export interface Room<View = any, Lobby = any> {
   /** How many calls have not been confirmed yet. */
   readonly pending: number;
   /**
-   * After its computer has failed, the page reloads itself from another one, once the player is idle and no field
-   * has unsent text. Set this to false while the page holds other unsent work, such as a drawing.
+   * After its computer has failed, the page reloads itself from another one, once the player is idle. Unsent
+   * text delays that, unless its field has a `data-draft` attribute: the next page then gets the text in its field
+   * with the same value of that attribute. Set this to false while the page holds other work, such as a drawing.
    */
   mayReload: boolean;
 

@@ -19,6 +19,7 @@ const FORMER_COPY_POLL_MS = 1000;
 const ANNOUNCEMENT_MS = 10000;
 const HOME_GRACE_MS = 30000;
 const QUIET_MS = 1000;
+const DRAFT_QUIET_MS = 4000; // a move closes the phone's keyboard, so it waits for more than a pause between words
 const BODY_SIZE_MAX = 65536;
 const KEEPALIVE_MAX = 4096;
 const PENDING_MAX = 256;
@@ -126,6 +127,7 @@ class Room {
   #searchedAt = -Infinity;
   #usedAt = -Infinity;
   #typedIn = new Set();
+  #drafts = new URLSearchParams(); // the text that the previous page had in its fields, by their `data-draft`
   #isMoving = false;
   #leftHomeAt = -Infinity;
   #navigatedAt = -Infinity;
@@ -265,11 +267,12 @@ class Room {
     this.#revision = count("revision") ?? own.revision ?? null;
     this.#confirmed = count("confirmed") ?? own.confirmed ?? 0;
     this.#resumedBasis = own.basis ?? null;
+    this.#drafts = new URLSearchParams(link.get("drafts") ?? "");
     const formerBasis = link.has("token") ? link.get("former") : own.formerBasis;
     this.#formerBasis = BASIS_PATTERN.test(formerBasis) ? formerBasis : null;
     // If a number were used in two copies of the game, each would seem to have the other's move.
     this.#number = count("number") ?? own.number ?? 0;
-    if (this.#event === null) this.#event = count("event") ?? own.event ?? null;
+    if (!this.#isReplaying) this.#event = count("event") ?? own.event ?? null;
     this.#calls = own.calls.map((call) => ({ ...call, isUncertain: "number" in call.body }));
   }
 
@@ -578,7 +581,7 @@ class Room {
       const { members, secure_members, connected_members = [], number, notice, ...properties } = state;
       this.#number = Math.max(this.#number, number);
       this.#connectedMembers = connected_members;
-      if (String(membersIn(state)) !== String(this.#members)) {
+      if (!this.player || String(membersIn(state)) !== String(this.#members)) {
         this.#members = membersIn(state);
         this.#saveSeat(this.#token);
       }
@@ -591,6 +594,7 @@ class Room {
       this.#isReplaying = false;
       const own = { notice: this.#fullNotice, formerNames: [], status, missing, interruption };
       this.#change({ ...properties, ...own });
+      this.#restoreDrafts();
       if (hasMissed) this.#emit("missed");
       for (const value of events) this.#emit("event", value);
       for (const message of failures) this.#emit("failure", message);
@@ -655,10 +659,28 @@ class Room {
 
   // --- moving the page to the current member's origin ---
 
+  get #unsentFields() {
+    const fields = new Set([...this.#typedIn, ...document.querySelectorAll("[data-draft]")]);
+    return [...fields].filter((field) => field.offsetParent && field.value && field.value !== field.defaultValue);
+  }
+
   #isQuiet() {
-    const isDraft = (field) => field.offsetParent && field.value && field.value !== field.defaultValue;
-    const hasDraft = [...this.#typedIn].some(isDraft);
-    return this.mayReload && !this.#calls.length && !hasDraft && performance.now() - this.#usedAt > QUIET_MS;
+    if (!this.mayReload || this.#calls.length) return false;
+    const fields = this.#unsentFields;
+    const isIdle = performance.now() - this.#usedAt > (fields.length ? DRAFT_QUIET_MS : QUIET_MS);
+    return isIdle && fields.every((field) => field.dataset.draft);
+  }
+
+  /** Only the first state gets the drafts. A field that appears later may belong to another question. */
+  #restoreDrafts() {
+    for (const [key, text] of this.#drafts) {
+      const field = [...document.querySelectorAll("[data-draft]")].find((each) => each.dataset.draft === key);
+      if (!field) continue;
+      field.value = text;
+      field.focus();
+      field.dispatchEvent(new Event("input", { bubbles: true }));
+    }
+    this.#drafts = new URLSearchParams();
   }
 
   /** Whether the page's own member may only seem to have failed, because downloads are holding up the requests. */
@@ -688,6 +710,7 @@ class Room {
     const seat = new URLSearchParams({ token: this.#token, revision: this.#revision, event: this.#event });
     seat.set("confirmed", this.#confirmed);
     seat.set("number", this.#number);
+    seat.set("drafts", new URLSearchParams(this.#unsentFields.map((field) => [field.dataset.draft, field.value])));
     if (this.#formerBasis) seat.set("former", this.#formerBasis);
     location.replace(`${this.#origin}${location.pathname}#${seat}`);
     await sleep(REQUEST_TIMEOUT_MS);

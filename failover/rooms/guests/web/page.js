@@ -1,6 +1,6 @@
 /** The built-in page, for games without a page of their own. It updates the elements of index.html in place. */
 
-import { actionList, whileBusy } from "./actions.js";
+import { actionList, keyOf, whileBusy } from "./actions.js";
 import { element, keyedList, setChildren, setText } from "./dom.js";
 import { connect } from "./failover.js";
 import { describe, humanize, names, render } from "./values.js";
@@ -9,6 +9,7 @@ const HINT_AFTER_MS = 8000;
 const HINT = "Check that this phone is on the same Wi-Fi as the game, or scan the QR code again.";
 const SENDING_AFTER_MS = 500;
 const REPLY_FLOATS_MS = 3000;
+const SETTLE_MS = 500;
 const LOG_LENGTH = 8;
 const URGENT_SECONDS = 5;
 
@@ -28,6 +29,9 @@ let offlineSince = null;
 let repliedAt = 0;
 let pendingSince = null;
 let shownNotice = "";
+let shownChoices = "";
+let tappedAt = -Infinity;
+let settleTimer;
 
 const isolated = (name) => `\u2068${name}\u2069`; // like <bdi>, for plain text
 const isSeated = () => room.player !== null && room.player.seat >= 0;
@@ -59,6 +63,13 @@ function update() {
   tick();
 }
 
+/** Ignore taps for a moment, because a finger that is on its way was aimed at the previous buttons. */
+function settle() {
+  document.body.classList.add("settling");
+  clearTimeout(settleTimer);
+  settleTimer = setTimeout(() => document.body.classList.remove("settling"), SETTLE_MS);
+}
+
 /** Return the headline and the sentence below it. */
 function statusText() {
   if (room.status === "removed") return ["You were removed", "To play again, scan the game’s current QR code."];
@@ -66,7 +77,7 @@ function statusText() {
   if (room.status === "joining") return ["Join the game", "Choose the name that the other players will see."];
   if (!isInRoom()) return ["Connecting…", ""];
   if (room.phase === "playing") {
-    if (!isSeated()) return ["You are watching", ""];
+    if (!isSeated()) return ["You are watching", "A match is under way."];
     const canMove = room.actions.some((action) => !action.is_lobby_move);
     return canMove ? ["Your move", ""] : ["Nothing to do right now", ""];
   }
@@ -138,9 +149,14 @@ function updateRoom() {
   for (const each of [...room.players, ...roster(), ...room.spectators]) names.set(each.id, each.name);
   if (shownStage !== `${phase} ${room.match}`) {
     shownStage = `${phase} ${room.match}`;
+    settle();
     ui.reply.replaceChildren();
     if (!document.activeElement.matches("#actions input")) scrollTo(0, 0);
   }
+  // Actions can change in every tick, so they settle only for the second half of a double tap.
+  const choices = String([player?.is_ready, isSeated(), ...room.actions.map(keyOf)]);
+  if (choices !== shownChoices && performance.now() - tappedAt < SETTLE_MS) settle();
+  shownChoices = choices;
   setChildren(ui.room, LAYOUTS[phase].split(" ").map((id) => ui[id]));
   showValue(ui.result, phase === "over" ? room.result : null);
   showValue(ui.view, phase === "lobby" ? null : room.view);
@@ -259,6 +275,7 @@ function askFirst(question, verb, call) {
     report(call());
   };
   ui.dialog.hidden = false;
+  settle();
   ui.cancel.focus();
 }
 
@@ -274,6 +291,7 @@ ui.dialog.onkeydown = (event) => {
   event.preventDefault();
   (event.target === ui.cancel ? ui.confirm : ui.cancel).focus();
 };
+addEventListener("click", () => (tappedAt = performance.now()), true);
 ui.cancel.onclick = closeDialog;
 ui.join.onsubmit = whileBusy(ui.join, () => join(ui.name.value.trim()));
 ui.again.onclick = () => location.reload();

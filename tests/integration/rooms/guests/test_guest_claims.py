@@ -59,7 +59,7 @@ async def test_neither_a_name_nor_an_address_nor_any_wait_gives_a_phone_the_seat
     with trio.fail_after(0.5):
         response = await other.join(name)
     assert response["status"] == 409
-    assert f"approval: show request {response['seat_request']} at TV's computer" in response["error"]
+    assert f"seat back: show request {response['seat_request']} at TV's computer" in response["error"]
     assert (await other.poll())["seat_request"] == response["seat_request"]
     assert (await other.move("whisper"))["status"] == 410
     assert b"hand of" not in other.received

@@ -20,6 +20,27 @@ document.querySelector("[data-found]")?.removeAttribute("data-found");
 label.control.setAttribute("data-found", "");
 return true;
 """
+_PASTE = """
+const field = document.querySelector(arguments[0]);
+field.focus();
+field.select();
+document.execCommand("insertText", false, arguments[1]);
+"""
+_TAP_ON_SIGHT = """
+const selector = arguments[0];
+window.tapped = null;
+const observer = new MutationObserver(() => {
+  const button = document.querySelector(selector);
+  if (!button?.checkVisibility()) return;
+  observer.disconnect();
+  button.scrollIntoView({ block: "center" });
+  const box = button.getBoundingClientRect();
+  const target = document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2);
+  window.tapped = target.closest("button")?.innerText ?? "nothing";
+  target.click();
+});
+observer.observe(document.body, { subtree: true, childList: true, attributes: true });
+"""
 _FIND_FLAWS = """
 const [width, target] = arguments;
 const flaws = document.documentElement.scrollWidth > width ? ["the page scrolls sideways"] : [];
@@ -72,6 +93,19 @@ class Phone:
     def fill(self, label: str, text: str) -> None:
         """Replace the text of a field."""
         self.browser.type(self.field(label), text)
+
+    def paste(self, label: str, text: str) -> None:
+        """Replace the text of a field at once, as a paste does. The driver cannot type emoji."""
+        self.browser.run(_PASTE, self.field(label), text)
+
+    def tap_on_sight(self, selector: str) -> None:
+        """Tap the position of a button at the moment that it appears, as the second half of a double tap does."""
+        self.browser.run(_TAP_ON_SIGHT, selector)
+
+    def tapped(self) -> str:
+        """Wait for the tap of `tap_on_sight`. Return the text of the button that it hit, or "nothing"."""
+        self.browser.until("the button to appear", lambda: self.browser.run("return tapped"))
+        return self.browser.run("return tapped")
 
     def value(self, label: str) -> str:
         """Return the text of a field."""

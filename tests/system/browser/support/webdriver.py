@@ -31,7 +31,7 @@ ARGUMENTS = (
 _RESOLVER_RULES = "MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.*, EXCLUDE 10.*, EXCLUDE 192.168.*"
 _FIND_BUTTON = """
 const [within, words] = arguments;
-const isReady = (button) => button.checkVisibility() && !button.matches("[aria-busy], form[aria-busy] *");
+const isReady = (each) => each.checkVisibility() && !each.matches("[aria-busy], form[aria-busy] *, .settling *");
 const buttons = [...(document.querySelector(within)?.querySelectorAll("button") ?? [])];
 return buttons.find((each) => [each.innerText.trim(), each.ariaLabel].includes(words) && isReady(each)) ?? null;
 """
@@ -130,7 +130,7 @@ class Browser(ABC):
                 self.run("arguments[0].scrollIntoView({block: 'center'})", element)
                 self._ask("POST", f"/element/{element[ELEMENT]}/click")
             except AssertionError as error:
-                if "stale element" not in str(error):
+                if not re.search("stale element|click intercepted", str(error)):
                     raise
                 return False  # the page was redrawn between the two calls
             return True

@@ -25,4 +25,5 @@ def with_later_fields(room):
         server_failure="It crashed.",
         unapproved={b"Eve": True},
         first_ids={b"Ada": b"first"},
+        seniors=(b"Ada",),
     )
