@@ -2,7 +2,7 @@
 
     prompts.py       the built-in questions, and the answers that bots give
     answers.py       cleans and compares what players type
-    deck.py          a group's own questions, as the room stores them
+    deck.py          the shuffled questions, as the room stores them
     prompt_file.py   reads those questions from a text file
     spreadsheet.py   finds the questions in a file that a spreadsheet exported
     state.py         the state of a match, and the options that outlast it

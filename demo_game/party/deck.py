@@ -1,4 +1,4 @@
-"""A group's own questions, as the room stores them.
+"""The questions in the order in which they will be asked, as the room stores them.
 
 Every phone receives the whole lobby with each change, so the deck is compressed. That keeps it short, and keeps
 the questions from a casual glance at the traffic.

@@ -41,13 +41,10 @@ class SillyQuestions(Game[Match]):
 
     def setup(self, ctx: Context) -> Match:
         match = Match([], final_points=FINAL_POINTS)
-        if own := deck.unpacked(ctx.lobby.deck):
-            match.prompts = own[:ROUNDS]
-            match.deck = deck.packed(own[ROUNDS:] + own[:ROUNDS])
-            ctx.lobby.deck = ""
-        else:
-            pool = PROMPTS[ctx.match % 2 :: 2]  # alternating halves, so that a rematch has new questions
-            match.prompts = ctx.random.sample(pool, ROUNDS)
+        prompts = deck.unpacked(ctx.lobby.deck) or ctx.random.sample(PROMPTS, len(PROMPTS))
+        match.prompts = prompts[:ROUNDS]
+        match.deck = deck.packed(prompts[ROUNDS:] + prompts[:ROUNDS])
+        ctx.lobby.deck = ""
         self._start_step(match, ctx)
         return match
 
@@ -66,7 +63,7 @@ class SillyQuestions(Game[Match]):
 
     @move
     def save_draft(self, match: Match, ctx: Context, number: int, text: str) -> None:
-        """Record what the player is typing in round `number`, so that it counts even if the phone locks."""
+        """Record what the player is typing in round `number`, which counts unless they have sent an answer."""
         _require_writing(match, number)
         match.drafts.pop(ctx.player.id, None)
         if text := normalized(normalized(text)[:ANSWER_MAX]):
@@ -235,7 +232,7 @@ def _expected(match: Match, ctx: Context) -> list[Player]:
 
 def _close_writing(match: Match) -> None:
     # Merging any earlier would change a player's own answer, and so confirm a guess at another's.
-    match.answers = merged(match.answers | match.drafts)
+    match.answers = merged(match.drafts | match.answers)
     match.drafts = {}
     if len(match.ballot) > 1:
         match.step = "voting"
@@ -265,4 +262,7 @@ def _winners(match: Match, ctx: Context) -> list[str]:
 
 def _end(match: Match, ctx: Context, winners: list[str]) -> None:
     ctx.lobby.deck = ctx.lobby.deck or match.deck  # a deck that was set during the match replaces the old one
+    # The results list everyone who has a score, so that they stay the same if a player leaves afterward.
+    match.scores = {each.id: match.scores.get(each.id, 0) for each in ctx.players if not each.has_left}
+    match.unrevealed = 0
     ctx.end(winners)

@@ -18,7 +18,7 @@ class Options:
     timer_factor: int = 1
     """Multiplies the time for writing and for voting."""
     deck: str = ""
-    """The group's own prompts, if any. During a match they are in `Match.deck`, which phones do not receive."""
+    """The prompts in their order. During a match they are in `Match.deck`, which phones do not receive."""
     dismissed_match: int = 0
     """The number of the last match that "New game" has put away. Its scores are not shown."""
 
@@ -38,7 +38,7 @@ class Match:
 
     # The first release did not save the fields below.
     drafts: dict[bytes, str] = field(default_factory=dict)
-    """What players have typed but not sent. It becomes their answer when the time runs out."""
+    """What players have typed but not sent. If they send nothing, it becomes their answer."""
     awaited: list[bytes] = field(default_factory=list)
     """The players whose moves would end this step early."""
     seconds: float | None = None
@@ -56,10 +56,8 @@ class Match:
 
     @property
     def done(self) -> list[bytes]:
-        """The players who have made their move in this step, and are not typing another."""
-        if self.step == "writing":
-            return sorted(self.answers.keys() - self.drafts.keys())
-        return sorted(self.votes)
+        """The players who have made their move in this step."""
+        return sorted(self.answers if self.step == "writing" else self.votes)
 
     @property
     def points_per_vote(self) -> int:

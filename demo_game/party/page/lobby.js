@@ -15,7 +15,8 @@ export function drawLobby(room) {
   const isOver = showsResults(room);
   write("lobby-title", isOver ? verdict(room.result) : "You're in!");
   announce(isOver ? verdict(room.result) : "");
-  drawStandings(room, isOver ? room.players.filter((player) => !player.has_left) : []);
+  const hasFinished = (player) => !player.has_left || player.id in room.view.scores;
+  drawStandings(room, isOver ? room.players.filter(hasFinished) : []);
 
   const missing = room.rules.min_players - room.lineup.length;
   const people = room.lineup.filter((player) => !player.is_bot);
@@ -27,6 +28,13 @@ export function drawLobby(room) {
   $("owner").hidden = !room.isOwner;
   $("start").disabled = missing > 0;
   $("add-bot").disabled = seatHolders(room).length >= room.rules.max_players;
+}
+
+/** Names the player whose phone has the owner's controls. They pass on when that player leaves or is away. */
+export function drawControls(room, isInRoom) {
+  const owner = isInRoom && seatHolders(room).find((player) => player.is_owner);
+  if (!owner) write("controls", "");
+  else write("controls", [room.isOwner ? "You" : { name: owner.name }, " can start matches and remove players."]);
 }
 
 function verdict(winners) {

@@ -4,9 +4,9 @@
 
 import { $, fill, write } from "./dom.js";
 import { connect } from "./failover.js";
-import { drawLobby, drawPlayers, seatHolders } from "./lobby.js";
+import { drawControls, drawLobby, drawPlayers, seatHolders } from "./lobby.js";
 import { drawClock, drawRound } from "./round.js";
-import { askFirst, onSingleTap, tap } from "./taps.js";
+import { askFirst, onSingleTap, settle, tap } from "./taps.js";
 import { AnswerForm } from "./writing.js";
 
 $("too-old").remove();
@@ -25,9 +25,14 @@ const HEADINGS = { message: "message-title", join: "join-title", lobby: "lobby-t
 
 let shownStage = "";
 let wantsPlayers = false;
+let joinedRound = "";
+
+const currentRound = () => (room.phase === "playing" ? `${room.match} ${room.view.round}` : "");
 
 async function join(button, name) {
-  await tap(button, () => room.join(name, room.needsCode ? $("code").value.trim() : undefined));
+  const hasJoined = await tap(button, () => room.join(name, room.needsCode ? $("code").value.trim() : undefined));
+  if (hasJoined) joinedRound = currentRound();
+  draw();
   if ($("error").textContent === room.notice) write("error", ""); // the banner has it, for as long as it holds
 }
 
@@ -76,18 +81,21 @@ function draw() {
   write("banner", banner());
   write("me", isInRoom ? room.player?.name ?? "" : "");
   write("players", screen === "round" && room.isOwner ? `${wantsPlayers ? "Hide" : "Show"} players` : "");
+  write("late", joinedRound && joinedRound === currentRound() ? "You joined a match that is under way." : "");
+  drawControls(room, isInRoom);
   const listsPlayers = screen === "lobby" || (wantsPlayers && !$("players").hidden);
   drawPlayers(room, listsPlayers ? seatHolders(room) : []);
   ({ message: drawMessage, join: drawJoin, lobby: drawLobby, round: drawRound })[screen](room);
   tick();
 
-  const stage = screen === "round" ? `${room.match} ${room.view.round} ${room.view.step}` : screen;
+  const stage = screen === "round" ? `${currentRound()} ${room.view.step}` : screen;
   if (stage !== shownStage) enter(screen);
   shownStage = stage;
 }
 
 /** Starts a new stage at its top. The element that had the focus has usually just been hidden. */
 function enter(screen) {
+  settle();
   write("error", "");
   $(HEADINGS[screen]).focus({ preventScroll: true });
   scrollTo(0, 0);
@@ -101,8 +109,8 @@ function tick() {
 }
 
 function addBot() {
-  const taken = seatHolders(room).map((player) => player.name);
-  return room.addBot(BOT_NAMES.find((name) => !taken.includes(name)));
+  const taken = seatHolders(room).map((player) => player.name.toLowerCase());
+  return room.addBot(BOT_NAMES.find((name) => !taken.includes(name.toLowerCase())));
 }
 
 $("join").onsubmit = (event) => {
@@ -116,7 +124,10 @@ $("players").onclick = () => {
   wantsPlayers = !wantsPlayers;
   draw();
 };
-$("leave").onclick = () => askFirst("Leave the game and give up your points?", "Yes, leave", () => room.leave());
+$("leave").onclick = () => {
+  const question = room.phase === "playing" ? "Leave the game and give up your points?" : "Leave the game?";
+  askFirst(question, "Yes, leave", () => room.leave());
+};
 $("again").onclick = () => location.reload();
 
 room.on("change", draw);

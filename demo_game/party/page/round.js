@@ -25,11 +25,16 @@ export function drawClock(room, secondsLeft) {
 function hint(room) {
   const { step, answer, draft, vote, entries, scores, unrevealed } = room.view;
   if (room.seat === null) return "You are watching until a seat is free.";
-  if (step === "writing" && answer && !draft) return ["Sent! ", ...waitingFor(room)];
+  if (step === "writing" && answer && draft) return "This answer counts until you send another:";
+  if (step === "writing" && answer) return ["Sent! ", ...waitingFor(room)];
   if (step === "writing") return "When the time runs out, what you have typed counts.";
   if (step === "voting") return vote ? ["Voted! ", ...waitingFor(room)] : "Tap the best answer.";
   if (unrevealed) return `${count(unrevealed, "answer")} to go…`;
-  return entries.length ? `You have ${count(scores[room.player.id] ?? 0, "point")}.` : "Nobody answered.";
+  if (!entries.length) return "Nobody answered.";
+  const points = `You have ${count(scores[room.player.id] ?? 0, "point")}.`;
+  if (entries.length > 1) return points;
+  const reason = entries[0].authors.length > 1 ? "All answers were the same" : "Only one player answered";
+  return `${reason}, so there is no vote. ${points}`;
 }
 
 function waitingFor(room) {

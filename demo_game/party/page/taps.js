@@ -3,6 +3,16 @@
 import { $, write } from "./dom.js";
 
 const DOUBLE_TAP_MS = 400;
+const SETTLE_MS = 500;
+
+let settleTimer;
+
+/** Ignores taps for a moment, because a finger that is on its way was aimed at the previous buttons. */
+export function settle() {
+  document.body.classList.add("settling");
+  clearTimeout(settleTimer);
+  settleTimer = setTimeout(() => document.body.classList.remove("settling"), SETTLE_MS);
+}
 
 export const isBusy = (element) => element.getAttribute("aria-busy") === "true";
 
@@ -50,4 +60,5 @@ export function askFirst(question, label, call) {
   $("no").onclick = close;
   $("question").hidden = false;
   $("no").focus();
+  settle();
 }

@@ -1,11 +1,20 @@
-// The answer form. What the player types is saved in the room as a draft, which counts when the time runs out.
+// The answer form. What the player types is saved in the room as a draft, which counts if they send nothing.
 // A timer on this page could not do that alone, because a locked phone runs no scripts.
 
-import { $ } from "./dom.js";
+import { $, write } from "./dom.js";
 import { isBusy, tap } from "./taps.js";
 
+const ANSWER_MAX = 60; // as in rules.py
 const DRAFT_INTERVAL_MS = 1000;
 const LAST_CALL_S = 1;
+
+/** Counts as the rules do. The field has no `maxlength`, which cuts text silently and counts an emoji twice. */
+function drawLength() {
+  const { length } = [...$("answer").value.trim().replace(/\s+/g, " ").normalize()];
+  const isOver = length > ANSWER_MAX;
+  write("length", `${isOver ? "Too long: " : ""}${length} of ${ANSWER_MAX} characters`);
+  $("length").classList.toggle("over", isOver);
+}
 
 export class AnswerForm {
   #room;
@@ -16,7 +25,10 @@ export class AnswerForm {
 
   constructor(room) {
     this.#room = room;
-    $("answer").oninput = () => this.#saveWhileTyping();
+    $("answer").oninput = () => {
+      drawLength();
+      this.#saveWhileTyping();
+    };
     $("write").onsubmit = (event) => {
       event.preventDefault();
       this.#send();
@@ -38,11 +50,13 @@ export class AnswerForm {
     this.#saved = (question && view.draft) || "";
     this.#hasMadeLastCall = false;
     $("answer").value = this.#saved;
+    $("answer").dataset.draft = question; // failover.js takes the text along to a surviving laptop
+    drawLength();
   }
 
   /** Sends the field just before the deadline, for its last letters and for a host that keeps no drafts. */
   onClock(secondsLeft) {
-    if (!this.#isOpen || secondsLeft > LAST_CALL_S || this.#hasMadeLastCall) return;
+    if (!this.#isOpen || secondsLeft > LAST_CALL_S || this.#hasMadeLastCall || this.#room.view.answer) return;
     if (this.#room.is_clock_stopped || this.#room.status === "paused" || !$("answer").value.trim()) return;
     this.#hasMadeLastCall = true;
     this.#room.send("answer", { number: this.#room.view.round, text: $("answer").value });
@@ -53,9 +67,14 @@ export class AnswerForm {
     const text = $("answer").value;
     this.#saved = text; // a draft that followed the answer would reopen it
     const isSent = await tap($("send"), () => this.#room.send("answer", { number: this.#room.view.round, text }));
-    if (!isSent || $("answer").value !== text) return; // the player may have typed more meanwhile
+    if (!isSent) {
+      this.#saved = null; // the room may lack the last letters of the refused text
+      return this.#saveWhileTyping();
+    }
+    if ($("answer").value !== text) return; // the player may have typed more meanwhile
     this.#saved = "";
     $("answer").value = "";
+    drawLength();
     $("hint").focus();
   }
 

@@ -1,9 +1,7 @@
 """Adds color emoji to a font on Linux.
 
 Noto Color Emoji cannot be an ordinary fallback font. It has bitmaps of only one size, which pyglet draws 136
-pixels wide in text of any size. This module puts each bitmap into the font's glyph cache, with a smaller quad.
-
-pyglet does not shape text, so a compound emoji, such as a family or a flag, is drawn as its parts.
+pixels wide in text of any size. This module makes a glyph of each bitmap, with a smaller quad.
 """
 
 import ctypes
@@ -16,24 +14,15 @@ from pyglet import font, image
 FAMILY = "Noto Color Emoji"
 _PICTOGRAPHS_START = 0x1F000
 """From here on, a color glyph is preferred even if the text's font has a black-and-white one."""
-_MODIFIER = re.compile("[\ufe0f\U0001f3fb-\U0001f3ff\U000e0020-\U000e007f]")
-"""Selectors, skin tones and tags. They have no meaning without shaping, so they are left out."""
+_MODIFIER = re.compile("[\ufe0e\ufe0f\U0001f3fb-\U0001f3ff\U000e0020-\U000e007f]")
 _HEIGHT = 1.1
 _DESCENT = 0.2
 """The height of an emoji as a share of the font size, and the share of that which is below the baseline."""
 
 
-def add_glyphs(target: Any, text: str, pixels: float) -> list[int]:
-    """Give a FreeType font the emoji that `text` needs, and return their positions in the text."""
-    positions = []
-    for index, character in enumerate(text):
-        if _MODIFIER.match(character) and character not in target.glyphs:
-            target.glyphs[character] = target.create_glyph(image.ImageData(1, 1, "RGBA", bytes(4)))
-        elif _is_emoji(target, character):
-            if character not in target.glyphs:
-                target.glyphs[character] = _create_glyph(target, character, max(1, round(pixels * _HEIGHT)))
-            positions.append(index)
-    return positions
+def without_modifiers(text: str) -> str:
+    """Remove the selectors, skin tones and tags, which have no meaning without shaping."""
+    return _MODIFIER.sub("", text)
 
 
 @lru_cache(maxsize=1)
@@ -45,22 +34,24 @@ def _emoji_font() -> Any:
     return loaded if loaded.face.ft_face.contents.num_fixed_sizes else None
 
 
-def _is_emoji(target: Any, character: str) -> bool:
-    if ord(character) < _PICTOGRAPHS_START and target.face.get_character_index(character):
+def is_emoji(cluster: str, *, is_in_text_font: bool) -> bool:
+    """Return whether to draw a cluster of characters with the emoji font."""
+    if is_in_text_font and ord(cluster[0]) < _PICTOGRAPHS_START and "\ufe0f" not in cluster:
         return False
-    return _has_bitmap(character)
+    source = _emoji_font()
+    return source is not None and has_bitmap(source.face.get_character_index(cluster[0]))
 
 
 @lru_cache(maxsize=4_096)
-def _has_bitmap(character: str) -> bool:
-    source = _emoji_font()
-    if source is None or not source.face.get_character_index(character):
-        return False
-    return bool(source.get_glyph_slot(character).bitmap.rows)
+def has_bitmap(glyph_index: int) -> bool:
+    """Return whether the emoji font draws anything for this glyph."""
+    return bool(glyph_index and _emoji_font().get_glyph_slot_index(glyph_index).bitmap.rows)
 
 
-def _create_glyph(target: Any, character: str, height: int) -> Any:
-    picture = _picture(character)
+def create_glyph(target: Any, glyph_index: int, pixels: float) -> Any:
+    """Return one of the emoji font's glyphs for use in the font `target`, whose size is `pixels`."""
+    picture = _picture(glyph_index)
+    height = max(1, round(pixels * _HEIGHT))
     width = round(height * picture.width / picture.height)
     descent = round(height * _DESCENT)
     glyph = target.create_glyph(picture)
@@ -70,12 +61,12 @@ def _create_glyph(target: Any, character: str, height: int) -> Any:
 
 
 @lru_cache(maxsize=1_024)
-def _picture(character: str) -> image.ImageData:
+def _picture(glyph_index: int) -> image.ImageData:
     """Return an emoji at half its size, from which OpenGL can shrink it further without jagged edges.
 
     FreeType's pixels are premultiplied BGRA, with the top row first. pyglet's are RGBA, with the bottom row first.
     """
-    bitmap = _emoji_font().get_glyph_slot(character).bitmap
+    bitmap = _emoji_font().get_glyph_slot_index(glyph_index).bitmap
     pitch = bitmap.pitch
     data = ctypes.string_at(bitmap.buffer, pitch * bitmap.rows)
     width = bitmap.width // 2

@@ -2,7 +2,7 @@
 
 The game uses the system's sans-serif font, so it does not need to ship one. On Linux, pyglet's FreeType backend
 does not search other fonts for missing glyphs, so this module lists the fallback fonts explicitly. Windows and
-macOS find fallbacks automatically.
+macOS find fallbacks and shape text automatically.
 """
 
 import sys
@@ -11,7 +11,8 @@ from functools import lru_cache
 from pyglet import font
 from pyglet.font.base import Font
 
-from demo_game.window.drawing import emoji
+from demo_game.window.drawing import shaping
+from demo_game.window.drawing.writing import LEFT_TO_RIGHT_MARK
 from failover.encoding.text_order import displayed
 
 _FAMILIES = {
@@ -28,8 +29,6 @@ _FALLBACK_FAMILIES = (
     "Droid Sans Fallback",
     "Noto Sans Arabic",
     "Noto Sans Hebrew",
-    "Noto Sans Devanagari",
-    "Noto Sans Thai",
     "FreeSans",
     "Unifont",
 )
@@ -63,18 +62,19 @@ def load(pixels: float, bold: bool) -> Font:
     return loaded
 
 
-def load_for(text: str, pixels: float, bold: bool) -> tuple[Font, list[int]]:
-    """Load the font with the emoji that `text` needs. Also return their positions in the text."""
+def prepared(text: str, pixels: float, bold: bool) -> tuple[str, list[int]]:
+    """Load the font with the glyphs that a line needs. Return the string to draw, and its emoji's positions."""
     loaded = load(pixels, bold)
-    if sys.platform in _FAMILIES or text.isascii():
-        return loaded, []
-    return loaded, emoji.add_glyphs(loaded, text, pixels)
+    needs_shaping = sys.platform not in _FAMILIES and not text.isascii()
+    if needs_shaping:
+        text = shaping.shaped(loaded, text, pixels)  # first, because reversing a flag's letters would change it
+    text = displayed(text, is_english=False).replace(LEFT_TO_RIGHT_MARK, "")
+    return text, [index for index, each in enumerate(text) if needs_shaping and shaping.is_colored(each)]
 
 
 @lru_cache(maxsize=20_000)
 def width_px(text: str, pixels: float, bold: bool) -> float:
     """Return the width of a line of text in pixels."""
-    text = displayed(text, is_english=False)
-    loaded, _ = load_for(text, pixels, bold)
-    glyphs, places = loaded.get_glyphs(text)
+    text, _ = prepared(text, pixels, bold)
+    glyphs, places = load(pixels, bold).get_glyphs(text)
     return float(sum(glyph.advance + place.x_advance for glyph, place in zip(glyphs, places, strict=True)))

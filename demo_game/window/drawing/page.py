@@ -26,6 +26,7 @@ from demo_game.window.drawing import glyphs, shapes
 from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.shapes import Ink, Mesh, ink, mixed
+from demo_game.window.drawing.writing import clusters, english
 
 RADIUS = 10.0
 BLINK_S = 0.53
@@ -166,14 +167,15 @@ class Page:
         measure = self.frame_context.measure
         if measure(text, size, bold) <= room:
             return text
-        low, high = 0, len(text)
+        letters = clusters(text)
+        low, high = 0, len(letters)
         while low < high:
             middle = (low + high + 1) // 2
-            if measure(text[:middle].rstrip() + "…", size, bold) <= room:
+            if measure("".join(letters[:middle]).rstrip() + "…", size, bold) <= room:
                 low = middle
             else:
                 high = middle - 1
-        return text[:low].rstrip() + "…" if low else ""
+        return "".join(letters[:low]).rstrip() + "…" if low else ""
 
     def format_to_fit(
         self, message: str, names: tuple[str, ...], size: float, room: float, *, bold: bool = False
@@ -187,8 +189,8 @@ class Page:
             place = max(range(len(shown)), key=lambda k: len(shown[k]), default=0)
             if not shown or len(shown[place]) <= NAME_LENGTH_MIN:
                 break
-            shown[place] = shown[place].removesuffix("…")[:-1].rstrip() + "…"
-        return message.format(*shown)
+            shown[place] = "".join(clusters(shown[place].removesuffix("…"))[:-1]).rstrip() + "…"
+        return english(message.format(*shown))
 
     def wrapped(self, text: str, size: float, room: float) -> list[str]:
         """Wrap text into lines no wider than `room`, splitting any word that is too long for a line."""
@@ -206,7 +208,7 @@ class Page:
 
     def _split_word(self, word: str, size: float, room: float) -> list[str]:
         parts = [""]
-        for letter in word:
+        for letter in clusters(word):
             if parts[-1] and self.frame_context.measure(parts[-1] + letter, size, False) > room:
                 parts.append("")
             parts[-1] += letter

@@ -10,7 +10,6 @@ from pyglet.text.document import FormattedDocument, UnformattedDocument
 
 from demo_game.window.drawing import fonts
 from demo_game.window.drawing.page import Page, Shape, Text
-from failover.encoding.text_order import displayed
 
 _VERTEX = """#version 150 core
     in vec2 position;
@@ -116,10 +115,7 @@ class Painter:
 
     def _create_label(self, item: Text) -> Any:
         _, height, scale = self._size
-        text = displayed(item.text, is_english=False)
-        # Load the font before creating the label, because that also sets up the fallback fonts and the emoji that
-        # the label may need.
-        _, colored = fonts.load_for(text, item.size * scale, item.bold)
+        text, colored = fonts.prepared(item.text, item.size * scale, item.bold)
         document = FormattedDocument(text) if colored else UnformattedDocument(text)
         style = {
             "font_name": fonts.family(),

@@ -185,8 +185,8 @@ class Controls:
             case "D" if self.seat_request is not None:
                 room.decline(self.seat_request)
             case "B":
-                taken = {each.name for each in self.roster()}
-                room.add_bot(next((bot for bot in BOT_NAMES if bot not in taken), "Bot"))
+                taken = {each.name.casefold() for each in self.roster()}
+                room.add_bot(next((bot for bot in BOT_NAMES if bot.casefold() not in taken), "Bot"))
             case "R":
                 self._select_next()
             case "T":

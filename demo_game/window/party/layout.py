@@ -2,6 +2,7 @@
 
 from demo_game.party import deck
 from demo_game.party.opening import PartyRoom
+from demo_game.party.prompts import PROMPTS
 from demo_game.party.rules import SECONDS, SillyQuestions
 from demo_game.rules.palette import Colour
 from demo_game.window.drawing import shapes
@@ -39,7 +40,7 @@ def draw(page: Page, controls: Controls, age_s: float) -> Box | None:
     else:
         _seat_request(page, controls.seat_request, Box(40, 6, width - 80, REQUEST_HEIGHT))
     _key_bar(page, controls.keys(), height - 50)
-    centered(page, controls.notice, Box(40, height - 91, width - 80, 38), 20, YELLOW)
+    centered(page, controls.notice, Box(40, height - 91, width - 80, 38), 20, YELLOW, is_english=True)
 
     body = Box(40, 88, width - 80, height - 180)
     if not controls.is_running:
@@ -90,7 +91,7 @@ def _interruption(page: Page, controls: Controls, body: Box) -> None:
     centered(page, title, Box(column.x, middle - 190, column.width, 140), 72, bold=True)
     if (prompt := room.prompt) is None:
         return
-    centered(page, prompt.text, Box(column.x, middle - 50, column.width, 110), 26, YELLOW)
+    centered(page, prompt.text, Box(column.x, middle - 50, column.width, 110), 26, YELLOW, is_english=True)
     lines = [f"{key}: {choice}" for key, choice in controls.choices().items()]
     if (pause := room.pause) and pause.why_no_countdown:
         lines.insert(0, "If the game was closed on the missing laptop, run demo-game party there again.")
@@ -125,8 +126,9 @@ def _lobby_status(room: PartyRoom) -> str:
 def _choices(room: PartyRoom) -> str:
     factor = room.lobby.timer_factor
     timers = f"{SECONDS['writing'] * factor} s to write, {SECONDS['voting'] * factor} s to vote"
-    if count := len(deck.unpacked(room.lobby.deck)):
-        return f"{timers}  ·  {count} prompts of your own"
+    prompts = deck.unpacked(room.lobby.deck)
+    if prompts and set(prompts) != set(PROMPTS):
+        return f"{timers}  ·  {len(prompts)} prompts of your own"
     return timers
 
 

@@ -41,7 +41,8 @@ def _clock(page: Page, view: View, stage: Box, left_s: float) -> None:
     title = f"Round {view.round} of {view.rounds}"
     if view.points_per_vote > 1:
         title = "Final round, double points"
-    page.write(f"{title}  ·  {HINTS[view.step]}", stage.x, stage.y + 16, 24, QUIET, room=stage.width - 90)
+    hint = "No vote" if view.step == "reveal" and len(view.entries) + view.unrevealed < 2 else HINTS[view.step]
+    page.write(f"{title}  ·  {hint}", stage.x, stage.y + 16, 24, QUIET, room=stage.width - 90)
     bar = Box(stage.x, stage.y + 42, stage.width, 8)
     page.panel(bar, PANEL, layer=0)
     if view.unrevealed:
@@ -58,6 +59,9 @@ def _status(room: PartyRoom, view: View) -> str:
         return f"The clock is stopped until the phones are back{': ' if away else '.'}{away}"
     if view.unrevealed:
         return f"{view.unrevealed} to go…"
+    if view.step == "reveal" and len(view.entries) == 1:
+        reason = "All answers were the same" if len(view.entries[0].authors) > 1 else "Only one player answered"
+        return f"{reason}, so there is no vote."
     awaited = [each.name for each in room.players if each.id in view.awaited]
     return f"Waiting for {', '.join(awaited)}" if awaited else ""
 
@@ -147,8 +151,11 @@ def draw_results(page: Page, room: PartyRoom, view: View, stage: Box, age_s: flo
     winners: list[str] = room.result
     title = f"{' & '.join(winners)} {'wins' if len(winners) == 1 else 'win'}!" if winners else "Nobody scored."
     page.draw(glyphs.crown(stage.middle[0], stage.y + 52, 56, shapes.ink(YELLOW)))
-    centered(page, title, Box(stage.x + 30, stage.y + 86, stage.width - 60, 100), 60, YELLOW, bold=True)
-    scores = [(view.scores.get(each.id, 0), each.name) for each in room.players if not each.has_left]
+    centered(
+        page, title, Box(stage.x + 30, stage.y + 86, stage.width - 60, 100), 60, YELLOW, bold=True, is_english=True
+    )
+    finishers = [each for each in room.players if not each.has_left or each.id in view.scores]
+    scores = [(view.scores.get(each.id, 0), each.name) for each in finishers]
     columns = 1 if len(scores) <= 6 else 2
     table = Box(stage.x, stage.y + 196, stage.width, stage.height - 220).inset(200 if columns == 1 else 30, 0)
     for (score, name), box in zip(sorted(scores, reverse=True), grid(table, columns, 6), strict=False):

@@ -1,13 +1,12 @@
 """The party game resumes a game that a released screen has saved, and shares a room with such a screen."""
 
-import http.client
 import io
 import json
 import os
 import subprocess
 import sys
 import zipfile
-from contextlib import ExitStack, closing
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -16,10 +15,10 @@ from demo_game.party.rules import SillyQuestions
 from tests.integration.rooms.support.released import install_save
 from tests.support.paths import ROOT
 from tests.support.releases import PREVIOUS
-from tests.support.waiting import DEADLINE_S, wait_for
+from tests.support.waiting import wait_for
 from tests.system.support.ports import free_ports
 from tests.system.support.program import Program
-from tests.system.ui.support.party import PROGRAM
+from tests.system.ui.support.party import PROGRAM, ScriptedPhone
 
 SAVED = Path(__file__).parent / "data" / "party-454c94c2"
 """Saved by the party's first release, which was killed after the moves of `play_until_one_vote_is_cast`."""
@@ -64,43 +63,13 @@ def launch(tmp_path):
         yield launch
 
 
-class Phone:
-    """Makes the calls of the game's page. Its token depends only on its name, so it can return to a saved game."""
-
-    def __init__(self, laptop, name):
-        self.laptop = laptop
-        self._token = name.ljust(32, "-")
-        self._post("join", name=name, code=laptop.fact("url").rpartition("/")[2])
-        self._number = self.state()["number"]
-
-    def _post(self, path, **body):
-        def attempt():
-            with closing(http.client.HTTPConnection("127.0.0.1", self.laptop.port, timeout=DEADLINE_S)) as client:
-                client.request("POST", f"/api/{path}", json.dumps({"token": self._token} | body))
-                response = client.getresponse()
-                return response.status not in (429, 503) and json.load(response)
-
-        return wait_for(attempt, f"a response to {path}")
-
-    def state(self):
-        return self._post("poll", wait=False)["state"]
-
-    def call(self, kind, **fields):
-        self._number += 1
-        response = self._post("call", type=kind, number=self._number, **fields)
-        assert response.get("rejected", response) is None
-
-    def move(self, name, **arguments):
-        self.call("move", move=name, match=1, arguments=arguments)
-
-
 def wait_for_all(phones, condition):
     """Poll with every phone, which also keeps them connected."""
     wait_for(lambda: all(list(map(condition, [each.state() for each in phones]))), "the phones' state")
 
 
 def play_until_one_vote_is_cast(laptops):
-    phones = [Phone(laptops[index % len(laptops)], name) for index, name in enumerate(NAMES)]
+    phones = [ScriptedPhone(laptops[index % len(laptops)].fact("url"), name) for index, name in enumerate(NAMES)]
     wait_for_all(phones, lambda state: len(state["lineup"]) == 3)
     for phone in phones:
         phone.call("ready", is_ready=True)
@@ -112,7 +81,7 @@ def play_until_one_vote_is_cast(laptops):
 
 def finish_the_vote(phones, laptop):
     for phone in phones:
-        phone.laptop = laptop
+        phone.url = laptop.fact("url")
     wait_for_all(phones, lambda state: all(each["is_connected"] for each in state["players"]))
     assert tuple(each.state()["view"]["answer"] for each in phones) == ANSWERS
     assert phones[0].state()["view"]["vote"] == "fig"
@@ -125,7 +94,7 @@ def finish_the_vote(phones, laptop):
 def test_a_game_that_the_first_release_has_saved_is_resumed(launch):
     install_save(SAVED, SillyQuestions)
     laptop = launch(ROOT, "new", "resume")
-    phones = [Phone(laptop, name) for name in NAMES]
+    phones = [ScriptedPhone(laptop.fact("url"), name) for name in NAMES]
     finish_the_vote(phones, laptop)
     assert phones[0].state()["view"]["prompt"] == "What do cats discuss when we are out?"
 

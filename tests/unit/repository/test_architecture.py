@@ -87,7 +87,6 @@ ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "pro
 SHARED_WITH_THE_GAME = {
     ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game"),
     ("demo_game/window/drawing/fonts.py", "failover.encoding.text_order.displayed"),
-    ("demo_game/window/drawing/painter.py", "failover.encoding.text_order.displayed"),
     *(
         ("demo_game/window/main.py", f"failover.ui.pyglet_keyboard.{name}")
         for name in ("MOTIONS", "TextInput", "key_name", "release_shifted_tab")

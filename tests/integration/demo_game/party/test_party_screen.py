@@ -9,6 +9,7 @@ from demo_game.window.drawing.page import Page, Text
 from demo_game.window.party import layout
 from demo_game.window.party.controls import PRESENCE_S, Controls
 from demo_game.window.party.cues import Cues
+from failover.encoding.text_order import displayed
 from failover.rooms import Room, saved_rooms
 from tests.support.waiting import until
 
@@ -119,6 +120,44 @@ async def test_each_step_and_each_revealed_answer_has_a_sound(tv, phones):
     await answer(phones)
     await tv.shows("Final round: votes count double!")
     assert tv.sounds == ["start", "turn", "hurry", "reveal", "reveal", "best", "start", "hurry", "best", "final"]
+
+
+async def test_a_skipped_vote_is_explained_and_the_lobby_claims_no_own_prompts(tv, phones):
+    await start(tv)
+    for phone in phones:
+        await phone.move("answer", number=1, text="Fig")
+    await tv.shows("All answers were the same, so there is no vote.")
+    tv.press("N", "N")
+    await until(lambda: "Scan the code" in tv.text() and tv.room.lobby.deck)
+    assert "of your own" not in tv.text()
+
+
+async def test_an_arabic_winner_leads_the_title_and_stays_in_the_results_after_leaving(wifi, tv, phones):
+    winner = await wifi.guest(tv.laptop, "نور")
+    await start(tv)
+    await answer([winner, *phones])
+    await phones[0].move("vote_in_round", number=1, text="Answer 0")
+    await phones[2].call("leave")
+    await tv.shows("wins!")
+    await winner.call("leave")
+    await tv.runs_for(10)
+    title, _, table = tv.text().partition("wins!")
+    assert table.startswith(" 1. نور 1 2. Ben 0 2. Ada 0 ")
+    assert "Cyn" not in table
+    assert displayed(f"{title.split()[-1]} wins!", is_english=False).endswith(" wins!")
+
+
+async def test_a_taken_name_is_explained_and_a_bot_keeps_its_own(wifi, tv, phones):
+    tv.text()
+    error = (await wifi.phone(tv.laptop).join("Ada"))["error"]
+    assert error.startswith("Another player has that name. Choose a different one.")
+    assert error.endswith("at the shared screen.")
+    tv.press("D")
+    await tv.shows("Add a bot")
+    tv.press("B")
+    await tv.shows("Beep")
+    response = await wifi.phone(tv.laptop).join("beep")
+    assert response["error"] == "Another player has that name."
 
 
 async def test_a_new_game_keeps_the_phones_and_a_notice_does_not_cancel_it(wifi, tv, phones):

@@ -1,7 +1,7 @@
 """Runs `party_screen.py` with steps that end only when the players have moved, however slow the computer is.
 
 A guest stays away for an hour, or for a second if the file `give_up` exists at the time of the disconnection. That
-file is in the folder above the probe file's.
+file is in the folder above the probe file's. PARTY_SEATS can lower the number of seats.
 """
 
 import os
@@ -21,6 +21,7 @@ class AwayLimit:
 
 
 rules.SillyQuestions.guest_away_s = AwayLimit()
+rules.SillyQuestions.max_players = int(os.environ.get("PARTY_SEATS", rules.SillyQuestions.max_players))
 rules.SECONDS.update(writing=HOUR_S, voting=HOUR_S)
 if not os.environ.get("PARTY_PICTURES"):
     rules.SECONDS.update(reveal=1)

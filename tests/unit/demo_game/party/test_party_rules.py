@@ -10,6 +10,7 @@ from demo_game.party.view import Entry
 from failover.rooms import GameEvent, InvalidMove, LocalRoom
 
 NAMES = ["Ada", "Ben", "Cyn"]
+SCOTLAND = "\U0001f3f4\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
 
 
 @pytest.fixture
@@ -137,13 +138,38 @@ def test_a_draft_counts_when_the_step_ends_early(room):
     assert Entry("app") in room.view(None).entries
 
 
-def test_the_step_waits_for_a_player_who_is_changing_an_answer(room):
+def test_a_sent_answer_counts_until_another_is_sent(room):
     answer(room, Ada="pear", Ben="fig")
-    room.send("Ada", SillyQuestions.save_draft, 1, "plu")
-    answer(room, Cyn="apple")
-    assert room.view(None).awaited == [room.players[0].id]
-    room.send("Ada", SillyQuestions.save_draft, 1, "")
-    assert (room.view("Ada").step, room.view("Ada").answer) == ("voting", "pear")
+    room.send("Ada", SillyQuestions.save_draft, 1, "q")
+    answer(room, Ben="plum", Cyn="apple")
+    assert room.view(None).entries == [Entry("apple"), Entry("pear"), Entry("plum")]
+
+
+def test_no_built_in_question_is_repeated_until_all_have_been_asked(room):
+    asked = []
+    for _ in range(len(PROMPTS) // ROUNDS):
+        asked += room.state.prompts
+        room.advance(ROUNDS * sum(SECONDS.values()))
+        room.rematch()
+    assert sorted(asked) == sorted(PROMPTS)
+
+
+def test_a_latecomer_in_a_vacated_seat_is_the_last_to_become_the_owner():
+    room = LocalRoom(SillyQuestions, [*NAMES, *"DEFGHIJKL"])
+
+    def owners():
+        return [each.name for each in room.players if each.is_owner]
+
+    for leaver, latecomer in (("Ada", "Max"), ("Cyn", "Ned")):
+        room.leave(leaver)
+        room.join(latecomer)
+    assert owners() == ["Ben"]
+    room.disconnect("Ben")
+    assert owners() == ["D"]
+    room.reconnect("Ben")
+    room.advance(ROUNDS * sum(SECONDS.values()))
+    room.rematch()
+    assert owners() == ["Ben"]
 
 
 def test_the_vote_waits_for_a_disconnected_player_who_has_answered(room):
@@ -229,6 +255,9 @@ def test_a_late_joiner_inherits_nothing_with_a_vacated_seat():
     [
         ("  two\r\n\tlines\u2028 ", "two lines"),
         ("a\x00\x1b\u202e\u200b b", "a b"),
+        ("a\U000e0067\U000e007f", "a"),
+        (SCOTLAND, SCOTLAND),
+        ("⠓⠊\u2800⠓⠊", "⠓⠊\u2800⠓⠊"),
         ("cafe\u0301", "café"),
         ("👩\u200d🚀", "👩\u200d🚀"),
         ("<img src=x onerror=alert(1)>", "<img src=x onerror=alert(1)>"),
@@ -238,7 +267,7 @@ def test_answers_are_normalized(text, expected):
     assert normalized(text) == expected
 
 
-@pytest.mark.parametrize("text", ["", " \n\u200b\u200d", "x" * (ANSWER_MAX + 1)])
+@pytest.mark.parametrize("text", ["", " \n\u200b\u200d", "\u2800", "\u3164 \ufe0f", "x" * (ANSWER_MAX + 1)])
 def test_an_empty_or_long_answer_is_rejected(room, text):
     with pytest.raises(InvalidMove, match="1 to 60 characters"):
         answer(room, Ada=text)
