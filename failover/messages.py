@@ -446,6 +446,14 @@ class DiskFailing:
 
 
 @immutable
+class SlowCall:
+    """Sent to all members four times a second while a call of a room's rules blocks its host, to explain that."""
+
+    limit_s: Annotated[int, Range(0, 86_400)]
+    """The duration at which the host cancels the call, or 0 if the call has ended."""
+
+
+@immutable
 class Waiting:
     """During a pause, offers a member's connected peers to continue together without the missing players."""
 
@@ -468,6 +476,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         messages.FitnessHandover,
         ShortCodeState,
         DiskFailing,
+        SlowCall,
         Waiting,
         GenerationEnded,
     }
@@ -507,5 +516,6 @@ WIRE = Codec(
         91: Waiting,
         92: GenerationEnded,
         93: JoinPaused,
+        94: SlowCall,
     }
 )

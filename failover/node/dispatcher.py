@@ -30,6 +30,7 @@ from failover.messages import (
     PresenceReport,
     RejoinRequest,
     ShortCodeState,
+    SlowCall,
     Waiting,
 )
 from failover.node.components import Components
@@ -231,6 +232,8 @@ class Dispatcher:
                 parts.links.on_report(sender, message)
             case DiskFailing():
                 parts.stalls.on_report(sender)
+            case SlowCall():
+                parts.stalls.on_slow_call(sender, message)
             case ShortCodeState():
                 parts.short_codes.on_state(sender, message)
             case PreVoteResponse():

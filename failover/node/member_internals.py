@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Protocol
 
 from failover.ids import Epoch, LogIndex, MemberId
+from failover.messages import SlowCall
 from failover.net.addresses import Address, AnyAddress, RelayedAddress
 from failover.net.datagram import FRAMES_SIZE_MAX
 from failover.net.frames import STREAM_SIZE_MAX, Direction
@@ -27,6 +28,7 @@ from failover.node.membership.reach import Reach
 from failover.node.recovery.pauses.continuation import Continuation
 from failover.node.recovery.pauses.stall_watch import Delivery, awaited_deliveries
 from failover.node.requests.unreliable import Handler
+from failover.node.runtime.surroundings import system_clock
 from failover.raft.core import Core
 from failover.raft.effects import StopReason
 from failover.raft.membership import Membership
@@ -188,6 +190,11 @@ class MemberInternals:
         """See `StallWatch.is_disk_stalled`."""
         return self._parts.stalls.is_disk_stalled
 
+    @property
+    def has_slow_call(self) -> bool:
+        """Whether a call of the rules is blocking the host; see `SlowCall`."""
+        return self._parts.stalls.slow_call is not None
+
     def log_status(self) -> CoreStatus:
         """Return this member's log indexes, and the fitness scores. Any thread may call this."""
         return self._parts.engine.with_core(Core.status)
@@ -290,6 +297,24 @@ class HostInternals:
         membership = self._engine.view.membership
         assert membership is not None
         return membership.all_voters
+
+    @property
+    def has_real_clock(self) -> bool:
+        """Whether time passes while the member's thread is blocked, which it does not in a simulation."""
+        return self._context.loop.clock is system_clock
+
+    @property
+    def blocked_max_s(self) -> float:
+        """The value of `Settings.serve_hang_s`."""
+        return self._context.settings.serve_hang_s
+
+    def report_slow_call(self, *, is_running: bool) -> None:
+        """Send `SlowCall` to all members, including this one. The caller enforces `blocked_max_s` itself."""
+        self._engine.alive_at = self._context.loop.clock()
+        message = SlowCall(math.ceil(self.blocked_max_s) if is_running else 0)
+        for member in sorted(self._engine.view.members):
+            if member == self._context.me or self._engine.is_connected(member):
+                self._context.loop.send(member, message)
 
     def advance_time(self, time: float) -> None:
         """Set `Host.time` forward to a reading of an earlier host that the log lacks."""

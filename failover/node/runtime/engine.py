@@ -136,6 +136,8 @@ class Engine:
         """
         self._stepped_at = clock()
         self._busy_since: float | None = None
+        self.alive_at = -math.inf
+        """When the blocked main loop's thread last showed that it is not hung. Only that thread writes this."""
 
     # --- access for other code ---
 
@@ -263,7 +265,8 @@ class Engine:
         with self._lock:
             now = self._clock()
             busy_since = now if self._busy_since is None else self._busy_since
-            if self.is_stopped or now - self._stepped_at < blocked_s or now - busy_since > blocked_max_s:
+            is_hung = now - max(busy_since, self.alive_at) > blocked_max_s
+            if self.is_stopped or now - self._stepped_at < blocked_s or is_hung:
                 return False
             # Poll the writer directly, because its callback cannot run while the main loop is blocked.
             stored = self.writer.stored_number

@@ -98,6 +98,8 @@ class HeartbeatThread:
             self._pinged_at, self._is_ping_answered, self._has_warned = self._loop.clock(), False, False
             self._call_in_loop(self._answer_ping)
         elif not self._is_ping_answered and waited_s > self._blocked_max_s and not self._has_warned:
+            if self._loop.clock() - self._loop.engine.alive_at <= self._blocked_max_s:
+                return
             self._has_warned = True
             log.warning(
                 "this member cannot host or respond, because its thread has been blocked for more than %g "

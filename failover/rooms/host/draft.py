@@ -1,6 +1,7 @@
 """The room while the host is running one command on it."""
 
 import math
+import operator
 from collections.abc import Callable
 from contextlib import nullcontext
 from dataclasses import dataclass, replace
@@ -11,7 +12,7 @@ from failover.logs import player_logger
 from failover.rooms.game import NO_SEAT, InvalidMove, Player
 from failover.rooms.protocol.answers import Outcome
 from failover.rooms.protocol.state import FAILURE, Emitted, RoomState, Timer
-from failover.rooms.rules.calls import GameCaller, Timing, reason_of
+from failover.rooms.rules.calls import GameCaller, Runner, Timing, reason_of
 from failover.rooms.rules.context import EMITS_MAX
 from failover.rooms.rules.schema import PAYLOAD_MAX, Method, Schema
 from failover.worlds.annotated.conversion import Mismatch, Plain
@@ -39,6 +40,7 @@ class Pace:
     on_behind: Callable[[str, float], None] = lambda name, seconds: None
     """Receives the name of a tick or a timer of which some calls were skipped, and the time that they cover."""
     timing: Timing = nullcontext
+    runner: Runner = operator.call
 
 
 class Draft:
@@ -108,6 +110,11 @@ class Draft:
     def has_read_time(self) -> bool:
         """See `GameCaller.has_read_time`."""
         return self._caller.has_read_time
+
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether the latest call of the game's code has exceeded the time limit."""
+        return self._caller.has_timed_out
 
     def announce_failure(self, name: str) -> None:
         """Send `RulesFailed` to everyone."""

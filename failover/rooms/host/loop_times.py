@@ -7,6 +7,8 @@ from dataclasses import dataclass
 
 import trio
 
+from failover.rooms.threads.rules_thread import delegated_time
+
 CAUSE_SHARE = 0.35
 """Something counts as the cause only if it takes at least this share of the time."""
 CONTENTION_MAX = 4
@@ -37,12 +39,12 @@ class Stopwatch:
 
     def __enter__(self) -> None:
         self._began = trio.current_time()
-        self._processor_began = time.thread_time()
+        self._processor_began = _time_of_room()
 
     def __exit__(self, *_: object) -> None:
         self.calls += 1
         self.elapsed_s += trio.current_time() - self._began
-        self.processor_s += time.thread_time() - self._processor_began
+        self.processor_s += _time_of_room() - self._processor_began
 
     @property
     def computing_s(self) -> float:
@@ -95,5 +97,9 @@ class LoopTimes:
         return Cause.COMPUTER
 
 
+def _time_of_room() -> float:
+    return time.thread_time() + delegated_time()
+
+
 def _time_of_other_threads() -> float:
-    return time.process_time() - time.thread_time()
+    return time.process_time() - _time_of_room()

@@ -43,6 +43,7 @@ from failover.rooms.protocol.play import record_of
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates
 from failover.rooms.protocol.view import RoomView
+from failover.rooms.rules.calls import Runner
 from failover.rooms.rules.schema import Schema
 from failover.util.signals import Signal
 
@@ -91,6 +92,7 @@ class Proposer:
         stream: Callable[[StreamedState], bool],
         on_command: Callable[[Command, RoomState, RoomState], None],
         on_refused: Callable[[str, str], None],
+        runner: Runner,
     ) -> None:
         self.schema = schema
         self._host = host
@@ -118,6 +120,7 @@ class Proposer:
         self._stream = stream
         self._on_command = on_command
         self._on_refused = on_refused
+        self._runner = runner
         self._checkpoints = Checkpoints(self._room, self._room)
         self._last_rejected: int | None = None
         """`RoomView.last_rejected` when the working state was last reset, or None before the first reset."""
@@ -333,6 +336,7 @@ class Proposer:
             batch_s=min(max(BATCH_SHARE * idle_s, BATCH_MIN_S), BATCH_MAX_S),
             on_behind=self.log.on_behind,
             timing=self.log.timing_rules,
+            runner=self._runner,
         )
         stall_s = STALL_S
         if ticker is not None:

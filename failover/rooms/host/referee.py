@@ -73,7 +73,8 @@ class Referee:
         start = room
         if room.events or room.clock.is_stopped:  # the events belong to the previous change
             start = replace(room, events=(), clock=room.clock.as_of(time))
-        caller = GameCaller(self._schema, self._working_copy, random, self._on_bug, self._live(), pace.timing)
+        live = self._live()
+        caller = GameCaller(self._schema, self._working_copy, random, self._on_bug, live, pace.timing, pace.runner)
         draft = Draft(self._schema, caller, start, room.clock.read(time), pace)
         draft.fire_timers()
         if ticker is not None:

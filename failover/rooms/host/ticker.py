@@ -18,6 +18,8 @@ MIGRATION_S = 0.05
 """A new host shortens the wait for its first tick by this much, because the players have already been waiting."""
 FAILING_S = 1.0
 """`RulesFailed` is emitted once every tick has failed for this long."""
+TIMEOUTS_MAX = 2
+"""A loop ends after this many calls in a row have timed out, or else it would keep the room paused for good."""
 ROUNDING_S = 1e-7
 """A tick is due this much early, so that `LocalRoom.advance(1 / rate)` always runs exactly one."""
 
@@ -33,6 +35,7 @@ class _Loop:
     """How many ticks have been run or dropped. Adding up `dt` instead would accumulate rounding errors."""
     failures: int = 0
     """How many ticks in a row have failed."""
+    timeouts: int = 0
     has_read_time: bool = False
 
     @property
@@ -107,6 +110,11 @@ class Ticker:
         # Such a long call is taken off the clock, so the next tick would not appear to be overdue.
         if (elapsed_s := draft.pace.elapsed_s()) > max(loop.slack_s, STALL_S):
             draft.pace.on_behind(loop.name, elapsed_s)
+        loop.timeouts = loop.timeouts + 1 if draft.has_timed_out else 0
+        if loop.timeouts == TIMEOUTS_MAX:
+            self._loops.remove(loop)
+            draft.announce_failure(loop.name)
+            return
         if has_succeeded:
             loop.failures = 0
             loop.has_read_time = draft.has_read_time

@@ -64,6 +64,8 @@ class Connectivity:
         self._latest_host: failover.HostChanged | None = None
         self.paused: Paused | None = None
         """The event that describes the current pause."""
+        self._is_host_busy = False
+        """Whether a slow call of the rules is the cause of that pause, so that the host is still known."""
         self.status = Interruption()
         self.ending = ""
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
@@ -86,7 +88,8 @@ class Connectivity:
     @property
     def host(self) -> failover.HostChanged | None:
         """The event that announced the host, or None while the room is connecting, paused or closed."""
-        return None if self.paused or self._notifier.is_closed else self._latest_host
+        is_lost = self.paused is not None and not self._is_host_busy
+        return None if is_lost or self._notifier.is_closed else self._latest_host
 
     @property
     def split(self) -> tuple[GenerationMet, ...]:
@@ -205,6 +208,10 @@ class Connectivity:
             case "rejoin":
                 await self.rejoin(status.split[0].generation, member)
 
+    def refresh(self) -> None:
+        """Update the pause now, because `keep_pause_current` cannot run."""
+        self._set_status(self.status.with_outage(self._outage()))
+
     async def keep_pause_current(self) -> NoReturn:
         """Report a stall, and repeat `Paused` whenever the reason or the missing players change.
 
@@ -269,6 +276,8 @@ class Connectivity:
     def _set_status(self, status: Interruption) -> None:
         if self._internals is not None:
             status = replace(status, has_other_ended=self._internals.has_ended(status.other_generation))
+            if status.outage != self.status.outage:
+                self._is_host_busy = self._internals.has_slow_call
         if not _is_searching(status):
             self._searched_s = 0.0
             if not (status.is_quorum_lost and _names_whom_to_ask(status.outage)):

@@ -36,6 +36,7 @@ from failover.rooms.player.lag import report_lag
 from failover.rooms.player.live import LiveValues
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.player.outbox import Outbox
+from failover.rooms.player.printer import Printer
 from failover.rooms.player.publisher import Publisher
 from failover.rooms.player.requests import send_command
 from failover.rooms.player.seat_requests import SeatRequests
@@ -87,6 +88,7 @@ class Link:
         continue_after_s: float | None = None,
     ) -> None:
         self.notifier = Notifier()
+        self.printer = Printer(self.notifier)
         self.outbox = Outbox(self.notifier)
         self.inbox = Inbox()
         self._noun = schema.noun

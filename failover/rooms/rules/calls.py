@@ -1,8 +1,10 @@
 """Calls one method of the game on a copy of the state, and turns any failure into a rejection."""
 
+import operator
 import re
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from typing import Any
 
 from failover import FailoverError
@@ -13,6 +15,7 @@ from failover.rooms.protocol.state import RoomState
 from failover.rooms.rules.context import CallContext
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Method, Schema
+from failover.rooms.threads.rules_thread import CallTimedOut
 from failover.worlds import WorkingCopy, using_clock
 from failover.worlds.annotated.conversion import Plain
 from failover.worlds.failures import is_interruption, message_of
@@ -25,6 +28,8 @@ OnBug = Callable[[str, BaseException], None]
 """Receives the name of a method of the game, and the unexpected exception that it raised."""
 Timing = Callable[[str], AbstractContextManager[object]]
 """Receives the name of a method of the game, and surrounds its call."""
+Runner = Callable[[Callable[[], Any]], Any]
+"""Calls the game's code, and returns its result. It may raise CallTimedOut."""
 
 
 def log_bug(name: str, error: BaseException) -> None:
@@ -48,15 +53,19 @@ class GameCaller:
         on_bug: OnBug,
         live: Mapping[bytes, bytes] | None = None,
         timing: Timing = nullcontext,
+        runner: Runner = operator.call,
     ) -> None:
         self._schema = schema
         self._working_copy = working_copy
         self._random = random
         self._on_bug = on_bug
         self._timing = timing
+        self._runner = runner
         self._live = live or {}
         self.has_read_time = False
         """Whether the latest call that returned has used `ctx.time`."""
+        self.has_timed_out = False
+        """Whether the latest call has exceeded the time limit."""
 
     def call(
         self,
@@ -75,11 +84,16 @@ class GameCaller:
             InvalidMove: The method rejected the call or failed, or its result cannot be stored.
         """
         schema = self._schema
+        self.has_timed_out = False
         ctx = CallContext(schema, room, time, self._random, player, self._live)
 
-        def invoke(*args: object) -> Any:
-            with using_clock(lambda: ctx.time), self._timing(name):
+        def call_method(*args: object) -> Any:
+            with using_clock(lambda: ctx.time):
                 return getattr(schema.game, name)(*args, **arguments)
+
+        def invoke(*args: object) -> Any:
+            with self._timing(name):
+                return self._runner(partial(call_method, *args))
 
         def run(state: Any) -> tuple[RoomState, Plain | None]:
             returned = invoke(state, ctx, *positional)
@@ -104,6 +118,7 @@ class GameCaller:
         except BaseException as error:
             if is_interruption(error):
                 raise
+            self.has_timed_out = isinstance(error, CallTimedOut)
             self._on_bug(schema.qualified(name), error)
             raise InvalidMove(bug_reason(schema.qualified(name), _detail_of(error))) from error
 

@@ -1,12 +1,14 @@
 """Assembles a room's member from the state machine and the server function."""
 
 import logging
+import operator
 from collections.abc import Awaitable, Callable
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, closing
 from functools import partial
 from pathlib import Path
 
 from failover import Host, Member
+from failover.node.member_internals import HostInternals
 from failover.rooms import saved
 from failover.rooms.host.loop_log import LoopLog
 from failover.rooms.host.proposer import Proposer
@@ -18,6 +20,7 @@ from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.migration import migrated
 from failover.rooms.session.options import RoomOptions
 from failover.rooms.stream.sender import StateSender
+from failover.rooms.threads.rules_thread import POLL_S, RulesThread
 
 
 async def open_room_member(
@@ -65,6 +68,13 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         link.show_streamed(state)
         return True
 
+    def on_slow_call(is_running: bool) -> None:
+        internals.report_slow_call(is_running=is_running)
+        link.connectivity.refresh()
+
+    internals = HostInternals(host)
+    # The event loop is blocked during a call, so these callbacks do the work of the tasks that show a pause.
+    rules = RulesThread(internals.blocked_max_s, partial(link.printer.step, POLL_S), on_slow_call)
     is_resuming = link.publisher.latest is None
     version = host.state.room.version
     if is_resuming:
@@ -89,11 +99,20 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
         stream=stream,
         on_command=runtime.on_command,
         on_refused=link.on_refused,
+        runner=rules.call if internals.has_real_clock else operator.call,
     )
     tasks: list[Callable[[], Awaitable[None]]] = [partial(keep_time, options.schema, host, proposer)]
     if options.schema.is_streamed:
         tasks.append(sender.run)
     tasks.append(partial(options.extension.serve, link, host, proposer))
-    await serve(
-        options.schema, host, proposer, tasks, link.on_misfit, runtime.on_bug, runtime.run_in_thread, link.streamed
-    )
+    with closing(rules):
+        await serve(
+            options.schema,
+            host,
+            proposer,
+            tasks,
+            link.on_misfit,
+            runtime.on_bug,
+            runtime.run_in_thread,
+            link.streamed,
+        )

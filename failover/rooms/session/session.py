@@ -20,7 +20,6 @@ from failover.rooms.player.connectivity import continue_when_asked
 from failover.rooms.player.link import Link
 from failover.rooms.player.notifier import CALLBACK_WORKER
 from failover.rooms.player.outbox import Call
-from failover.rooms.player.printer import print_unread
 from failover.rooms.protocol.commands import ListRoom
 from failover.rooms.protocol.view import RoomView
 from failover.rooms.session import departure, log_filter
@@ -102,7 +101,7 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
             if session.link.misfit is not None:
                 raise session.link.misfit
             session.slot.update()
-            nursery.start_soon(print_unread, session.link.notifier, options.runtime.print_line)
+            nursery.start_soon(session.link.printer.run, options.runtime.print_line)
             yield session
         finally:
             session.request_close(wants_to_leave=False)

@@ -14,6 +14,8 @@ from collections.abc import Callable
 
 import trio
 
+from failover.rooms.threads.rules_thread import delegated_time
+
 BEHIND_S = 0.025
 """The thread is behind once it has had work to do for this long without a rest."""
 BUSY_SHARE = 0.3
@@ -62,7 +64,7 @@ class CatchUp(trio.abc.Instrument):
         now = self._clock()
         if now >= self._sampled_at + SAMPLE_S:
             self._sampled_at = now
-            self._sample = self._thread_time()
+            self._sample = self._thread_time() + delegated_time()
         if timeout >= REST_MIN_S:
             self._due_at = now + timeout
             self._thread_time_at_rest = self._sample

@@ -163,7 +163,8 @@ async def test_a_server_function_that_leaves_requests_unanswered_is_logged(world
 
 async def test_a_blocked_event_loop_is_logged_once_with_the_blocking_line(caplog):
     now = [0.0]
-    heartbeats = HeartbeatThread(SimpleNamespace(clock=lambda: now[0]), 3600.0, 5.0, print)
+    loop = SimpleNamespace(clock=lambda: now[0], engine=SimpleNamespace(alive_at=0.0))
+    heartbeats = HeartbeatThread(loop, 3600.0, 5.0, print)
     heartbeats.stop()  # the test calls the check itself
     check = heartbeats._warn_if_hung
     now[0] = 1.0

@@ -61,7 +61,7 @@ async def test_only_the_engine_and_the_failure_detectors_run_often(idle, history
     trio.lowlevel.add_instrument(steps)
     await trio.sleep(QUIET_S)
     frequent = {name.split(".")[-2] for name, count in steps.by_task.items() if count > 2 * len(idle) * QUIET_S}
-    assert frequent == {"Node", "Presence", "OutageWatch", "printer"}
+    assert frequent == {"Node", "Presence", "OutageWatch", "Printer"}
     assert not [name for name in steps.by_task if re.search("rooms.host|Invitation|Connectivity|GameSearch", name)]
 
 

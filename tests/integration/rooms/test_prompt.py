@@ -11,7 +11,7 @@ from failover.node.recovery.interruption import REJOIN_LOSS
 from failover.node.recovery.pauses.countdown import Wait
 from failover.rooms import InvalidMove, MovesDiscarded, Paused
 from failover.rooms.player.connectivity import STALE_CHOICE
-from failover.rooms.player.printer import print_unread
+from failover.rooms.player.printer import Printer
 from tests.integration.rooms.support.phones import Parlor
 from tests.unit.rooms.support.games import Diary
 
@@ -151,7 +151,7 @@ async def test_a_loss_that_is_discovered_later_cancels_the_countdown_and_the_old
 async def test_a_new_offer_repeats_the_event_but_not_the_printed_line(party, monkeypatch, reads_prompt):
     ada, ben = await pair(party)
     printed = []
-    party.nursery.start_soon(print_unread, ben.room._link.notifier, printed.append)
+    party.nursery.start_soon(Printer(ben.room._link.notifier).run, printed.append)
     if reads_prompt:
         assert ben.room.prompt is None
     real_loss = Generations._loss

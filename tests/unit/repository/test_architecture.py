@@ -137,6 +137,7 @@ KNOW_THE_WORLD = {
         "storage/scanned_files",
         "rooms/game",
         "rooms/threads/catch_up",
+        "rooms/threads/rules_thread",
         "util/worker",
         "rooms/host/loop_times",
         "worlds/checks/observers",

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from failover.ids import LogIndex, MemberId, Term
-from failover.messages import DiskFailing
+from failover.messages import DiskFailing, SlowCall
 from failover.net.peers import Peers
 from failover.node.runtime.context import NodeContext
 from failover.node.runtime.engine import Engine
@@ -85,6 +85,8 @@ class StallWatch:
         self._applied = _Progress()
         self._hostless_s = 0.0
         self._reported_at: dict[MemberId, float] = {}
+        self._slow_call: tuple[MemberId, int] | None = None
+        self._slow_call_at = 0.0
         self._deliveries: dict[MemberId, Delivery] = {}
         self._last_index = LogIndex(0)
         self._received_at: dict[MemberId, float] = {}
@@ -111,8 +113,18 @@ class StallWatch:
         return sorted(self._recent(self._received_at))
 
     @property
+    def slow_call(self) -> tuple[MemberId, int] | None:
+        """The leader or this member, and its `SlowCall.limit_s`, while a call of the rules is blocking it."""
+        if self._slow_call is None or self._context.loop.clock() - self._slow_call_at >= REPORT_EXPIRY_S:
+            return None
+        sender, _ = self._slow_call
+        return self._slow_call if sender in (self._context.me, self._engine.view.leader) else None
+
+    @property
     def is_stalled(self) -> bool:
         """Whether the cluster commits nothing, or this member cannot follow it or its new host."""
+        if self.slow_call is not None:
+            return True
         if (self.is_disk_failing or self.failing_voters) and self._applied.stalled_s >= EXPLAINED_S:
             return True
         limit_s = EXPLAINED_S if self.failing_voters else STALLED_S
@@ -121,6 +133,12 @@ class StallWatch:
     def on_report(self, sender: MemberId) -> None:
         """Handle a `DiskFailing` message."""
         self._reported_at[sender] = self._context.loop.clock()
+
+    def on_slow_call(self, sender: MemberId, message: SlowCall) -> None:
+        """Handle a `SlowCall` message, unless it comes from a former host."""
+        if sender in (self._context.me, self._engine.view.leader):
+            self._slow_call = (sender, message.limit_s) if message.limit_s else None
+            self._slow_call_at = self._context.loop.clock()
 
     def poll(self, step_s: float) -> None:
         """Check the progress since the last call, `step_s` ago, and report a failing disk to the other members."""
@@ -132,10 +150,11 @@ class StallWatch:
         is_waiting |= self._may_miss_entries()
         # A quorum loss explains itself, and the election that ends it must get the full time.
         is_quorum_lost = engine.view.quorum_loss is not None and not self.failing_voters
-        self._committed.record(committed, step_s, is_pending=is_waiting and not is_quorum_lost)
+        is_explained = is_quorum_lost or self.slow_call is not None
+        self._committed.record(committed, step_s, is_pending=is_waiting and not is_explained)
         self._applied.record(log.applied_index, step_s, is_pending=is_waiting or log.applied_index < committed)
         self._stored.record(log.durable_index, step_s, is_pending=log.durable_index < log.last_index)
-        if self._awaits_host(log) and not is_quorum_lost:
+        if self._awaits_host(log) and not is_explained:
             self._hostless_s += step_s
         else:
             self._hostless_s = 0.0

@@ -1,0 +1,58 @@
+"""A move that never returns gets a prompt on every computer, and then fails alone."""
+
+import threading
+from contextlib import ExitStack
+
+import pytest
+
+from failover import Settings
+from failover.rooms import Game, InvalidMove, create_room, join_room, move, stored
+from tests.support.waiting import DEADLINE_S, wait_for
+
+may_end = threading.Event()
+
+
+class Board:
+    turns = 0
+
+
+class Duel(Game[Board]):
+    id = "org.example.duel"
+    state_types = (stored(Board, "turns"),)
+
+    def setup(self, ctx):
+        return Board()
+
+    @move
+    def play(self, board, ctx) -> int:
+        Board.turns += 1
+        return Board.turns
+
+    @move
+    def hang(self, board, ctx):
+        Board.turns = -1
+        may_end.wait()
+
+
+def test_a_blocked_move_is_shown_and_canceled_without_loss(rooms_folder, relaxed_timing, caplog):
+    options = {"bind": "127.0.0.1", "settings": Settings(serve_hang_s=4)}
+    with ExitStack() as stack:
+        stack.callback(may_end.set)
+        ada = stack.enter_context(create_room(Duel, name="Ada", **options))
+        ben = stack.enter_context(join_room(Duel, ada.ticket, name="Ben", **options))
+        ada.start().result(DEADLINE_S)
+        wait_for(lambda: (ben.poll(), ben.phase)[1] == "playing", "the match")
+        assert ben.send(Duel.play).result(DEADLINE_S) == 1
+        reply = ben.send(Duel.hang)
+        queued = ada.send(Duel.play)
+        for room, computer in ((ada, "this computer"), (ben, "Ada's computer")):
+            shown = f"{computer} is still computing"
+            wait_for(lambda room=room, shown=shown: shown in str(room._latest_prompt()), shown)
+        with pytest.raises(InvalidMove, match="did not return within 4 s"):
+            reply.result(DEADLINE_S)
+        assert queued.result(DEADLINE_S) == 2
+        assert ben.send(Duel.play).result(DEADLINE_S) == 3
+        for room in (ada, ben):
+            wait_for(lambda room=room: room._latest_prompt() is None, "the end of the pause")
+    assert "may_end.wait()" in caplog.text
+    assert "cannot host" not in caplog.text
