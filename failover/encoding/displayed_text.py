@@ -7,6 +7,9 @@ This module defines its own character ranges instead of using `unicodedata`, who
 versions.
 """
 
+_TAGS = (0xE0000, 0xE007F)
+"""These spell the flags of regions, such as Scotland."""
+_SURROGATES = (0xD800, 0xDFFF)
 _CONTROLS = (
     (0x0000, 0x001F),  # ASCII controls, including line breaks and terminal escapes
     (0x007F, 0x009F),
@@ -15,7 +18,7 @@ _CONTROLS = (
     (0x2028, 0x202E),
     (0x2066, 0x2069),
     (0xFFF9, 0xFFFB),
-    (0xE0000, 0xE007F),
+    _TAGS,
 )
 """The code point ranges of control characters.
 
@@ -54,14 +57,23 @@ def displayed_reason(reason: str) -> str:
     return "\n".join(map(displayed_name, reason.split("\n")))
 
 
+def displayed_sentence(text: str) -> str:
+    """Return a text as one line without controls. Unlike a title, it keeps the joiners and tags within emoji."""
+    hidden = (*(each for each in _CONTROLS if each != _TAGS), _SURROGATES)
+    return _without(hidden, text)
+
+
 def displayed_title(title: str) -> str:
     """Sanitize a game's title for display.
 
     Control characters and invisible characters are removed, and each run of whitespace becomes a single space. The
     result can be empty. This function is idempotent.
     """
-    hidden = _CONTROLS + _INVISIBLE
-    words = ("".join(letter for letter in word if not _is_in(hidden, letter)) for word in title.split())
+    return _without(_CONTROLS + _INVISIBLE, title)
+
+
+def _without(hidden: tuple[tuple[int, int], ...], text: str) -> str:
+    words = ("".join(letter for letter in word if not _is_in(hidden, letter)) for word in text.split())
     return " ".join(word for word in words if word)
 
 

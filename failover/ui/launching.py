@@ -57,7 +57,7 @@ def launch(
     Args:
         game: The `game_id` for `share_hosting`, such as "org.example.checkers".
         server: The server's script; see `share_hosting`.
-        client: A Python script or another program with its arguments, as in ["board.py", "{host}", "{port}"], or
+        client: A script, a module or a program with its arguments, as in ["board.py", "{host}", "{port}"], or
             the URL of a page, as in "http://{host}:{port}". "{name}" stands for the player's name. A program is
             restarted for each new server, whereas a page is opened once, and must reconnect.
         reconnects: Pass True if the program reconnects by itself, so that it is not restarted.

@@ -51,13 +51,34 @@ class SharedInput:
 
 if sys.platform == "win32":
     import _winapi
+    import codecs
+    import ctypes
     import msvcrt
     import stat
+    from ctypes import wintypes
+
+    _KEY_EVENT = 1
+    _ALT_KEY = 0x12
+    """Its release carries a character that was typed as a number, or pasted."""
+    _decoder = codecs.getincrementaldecoder("utf-16-le")("replace")
+
+    class _InputRecord(ctypes.Structure):
+        """INPUT_RECORD, with the fields of a key's event."""
+
+        _fields_ = (
+            ("kind", wintypes.WORD),
+            ("is_down", wintypes.BOOL),
+            ("repeat_count", wintypes.WORD),
+            ("key", wintypes.WORD),
+            ("scan_code", wintypes.WORD),
+            ("code_unit", wintypes.WORD),
+            ("modifiers", wintypes.DWORD),
+        )
 
     def _read_nowait(descriptor: int, encoding: str) -> bytes | None:
         """Return the next byte or key, b"" at the end, or None if there is none yet."""
         if os.isatty(descriptor):
-            return _read_key(encoding)
+            return _read_key(descriptor, encoding)
         with suppress(OSError):  # the pipe has no writer
             is_pipe = stat.S_ISFIFO(os.fstat(descriptor).st_mode)
             if is_pipe and not _winapi.PeekNamedPipe(msvcrt.get_osfhandle(descriptor))[0]:
@@ -65,20 +86,27 @@ if sys.platform == "win32":
             return os.read(descriptor, 1)
         return b""
 
-    def _read_key(encoding: str) -> bytes | None:
-        """A console's own line editor cannot be interrupted, so this echoes the keys instead."""
-        code = msvcrt.getch() if msvcrt.kbhit() else b""  # after `getwch`, `kbhit` would miss a key's second half
-        if code in (b"\0", b"\xe0") and msvcrt.kbhit():  # an arrow or a function key
-            msvcrt.getch()
-            return None
-        key = code.decode("oem", "replace")
-        for each in {"\r": "\r\n", "\b": "\b \b"}.get(key, key):
-            msvcrt.putwch(each)
-        return key.replace("\r", "\n").encode(encoding, "replace") or None
+    def _read_key(descriptor: int, encoding: str) -> bytes | None:
+        """A console's own line editor cannot be interrupted, so this echoes the keys instead.
+
+        `getch` is limited to the code page, and `getwch` returns the same for "\xe0" as for an arrow key.
+        """
+        console = wintypes.HANDLE(msvcrt.get_osfhandle(descriptor))
+        kernel32 = ctypes.windll.kernel32
+        count = wintypes.DWORD()
+        record = _InputRecord()
+        while kernel32.GetNumberOfConsoleInputEvents(console, ctypes.byref(count)) and count.value:
+            kernel32.ReadConsoleInputW(console, ctypes.byref(record), 1, ctypes.byref(count))
+            if record.kind == _KEY_EVENT and record.code_unit and (record.is_down or record.key == _ALT_KEY):
+                unit = chr(record.code_unit)
+                for each in {"\r": "\r\n", "\b": "\b \b"}.get(unit, unit):
+                    msvcrt.putwch(each)
+                if key := _decoder.decode(record.code_unit.to_bytes(2, "little")):
+                    return key.replace("\r", "\n").encode(encoding, "replace")
+        return None
 
     def _discard_typing(descriptor: int) -> None:
-        while msvcrt.kbhit():
-            msvcrt.getch()
+        ctypes.windll.kernel32.FlushConsoleInputBuffer(wintypes.HANDLE(msvcrt.get_osfhandle(descriptor)))
 
 else:
     import select

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from failover.hosting.children.command import Role, is_script
-from failover.hosting.client.command import INTERPRETERS
+from failover.hosting.client.command import INTERPRETERS, is_own_module
 
 DEPTH_MAX = 3
 _OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher", "launch")
@@ -24,7 +24,7 @@ def find_arguments(folder: Path, role: Role) -> list[str]:
         with suppress(OSError, SyntaxError, ValueError):
             source = path.read_bytes()
             if any(name.encode() in source for name in _OPENING_FUNCTIONS):
-                found += _arguments_in(ast.parse(source), role)
+                found += _arguments_in(ast.parse(source), role, folder)
     return list(dict.fromkeys(found))
 
 
@@ -37,7 +37,7 @@ def _source_files(folder: Path) -> Iterator[Path]:
         yield from (Path(parent, each) for each in sorted(files) if each.endswith((".py", ".pyw")))
 
 
-def _arguments_in(module: ast.Module, role: Role) -> Iterator[str]:
+def _arguments_in(module: ast.Module, role: Role, folder: Path) -> Iterator[str]:
     constants = {}
     for statement in module.body:
         match statement:
@@ -58,17 +58,26 @@ def _arguments_in(module: ast.Module, role: Role) -> Iterator[str]:
             if role == "client":
                 command = arguments[role]
                 words = command.elts if isinstance(command, ast.List | ast.Tuple) else []
-                yield _find_python_program([path_in(each) for each in words])
+                yield _find_python_program([path_in(each) for each in words], folder)
             elif path := path_in(arguments[role]):
                 yield path
 
 
-def _find_python_program(words: list[str]) -> str:
+def _find_python_program(words: list[str], folder: Path) -> str:
     match [each for each in words if each != "-u"]:
         case [interpreter, "-m", module, *_] if interpreter in (*INTERPRETERS, ""):  # `sys.executable` has no text
             return module
+        case ["-m", module, *_]:
+            return module
+        case [module, *_] if module and not is_script(module) and _is_module(module, folder):
+            return module
         case others:
             return next(filter(is_script, others[:2]), "")  # the first may be "python"
+
+
+def _is_module(name: str, folder: Path) -> bool:
+    path = folder / name.replace(".", "/")
+    return Path(f"{path}.py").is_file() or (path / "__main__.py").is_file() or is_own_module(name)
 
 
 def _strings_in(node: ast.AST) -> list[str]:

@@ -13,7 +13,7 @@ import trio
 from failover.hosting.carrier.callers import Endpoint, is_same_user
 from failover.hosting.carrier.origins import FORBIDDEN, OriginCheck
 from failover.hosting.carrier.packets import Frame, Kind
-from failover.hosting.carrier.pipe import CONNECTIONS_MAX
+from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.tunnel import Tunnel
 from failover.hosting.loopback import LOOPBACK, READ_SIZE, bind_random_pair, waiting_datagrams
 from failover.logs import player_logger
@@ -59,8 +59,7 @@ class ClientEnd:
         """When the current server last refused a connection, unless it has accepted one since."""
         self.contact_count = 0
         """How many connections the current server has accepted, plus the datagrams that it has sent."""
-        self.drop_count = 0
-        """How many connections a server has closed before the client did."""
+        self.on_accepted: Callable[[Pipe], None] = lambda pipe: None
         self._origins = origins
         self._is_turning_away = False
         self._changed = Signal()
@@ -157,8 +156,9 @@ class ClientEnd:
                 await pipe.wait_for_answer()
                 self.refused_at = -math.inf if pipe.is_accepted else trio.current_time()
                 self.contact_count += pipe.is_accepted
+                if pipe.is_accepted:
+                    self.on_accepted(pipe)
                 await pipe.run(sock, check.allows)
-            self.drop_count += pipe.has_peer_closed_first and not tunnel.is_closed
             if pipe.is_accepted or not tunnel.is_closed:
                 break
         if check.refused:

@@ -36,10 +36,13 @@ class Pipe:
         """Whether the other end has closed the connection."""
         self.has_read_all = False
         self.has_peer_closed_first = False
+        self.request_count = 0
+        """How often the local program has begun to send: at first, and after each of the other end's answers."""
         self.on_data: Callable[[], None] = lambda: None
         """Called for each message from the other end."""
         self.on_end: Callable[[], None] = lambda: None
-        """Called when either direction ends."""
+        """Called when either direction ends, and when the pipe is discarded."""
+        self._is_answered = True
         self._send = send
         self._socket: socket.socket | None = None
         self._reading = trio.CancelScope()
@@ -133,6 +136,8 @@ class Pipe:
             if not allows(data):
                 return
             self._credit -= READ_COST + len(data)
+            self.request_count += self._is_answered
+            self._is_answered = False
             self._send(Frame(Kind.DATA, self.connection, data))
 
     def _on_data(self, frame: Frame) -> None:
@@ -146,6 +151,7 @@ class Pipe:
         data = bytes(self._parts) + frame.data
         self._parts.clear()
         self._backlog.append(data)
+        self._is_answered = True
         self.on_data()
         if self._socket is not None and len(self._backlog) == 1:
             with suppress(OSError):  # `_write_backlog` gets the same error

@@ -235,7 +235,6 @@ class ServerEnd:
             yield
         finally:
             self.open_count -= 1
-            self.on_close()
 
 
 async def _connect(sock: socket.socket, address: Endpoint) -> bool:

@@ -76,6 +76,7 @@ class Tunnel(ABC):
                 yield
         finally:
             del self.pipes[pipe.connection]
+            pipe.on_end()
             if not pipe.is_reset and not pipe.has_ended_cleanly:
                 self.send(Frame(Kind.RESET, pipe.connection))
 

@@ -5,8 +5,7 @@ import re
 import sys
 from contextlib import suppress
 from dataclasses import dataclass
-from importlib.machinery import ModuleSpec
-from importlib.util import find_spec
+from importlib.machinery import ModuleSpec, PathFinder
 from pathlib import Path, PureWindowsPath
 from types import ModuleType
 from typing import Literal
@@ -80,7 +79,9 @@ def find_command(server: object, role: Role = "server") -> Command:
     if is_script(text):
         path = _find_script(text, role)
         return Command(name, (sys.executable, str(path)), path)
-    spec = _find_module(text)
+    spec = find_module(text)
+    if spec is None and len(text.split()) > 1:
+        raise UsageError(f"{role} must name only a script or a module, without arguments, got {text!r:.80}")
     if spec is None:
         raise UsageError(f'{role}={text!r} is not an importable module; for a script, pass its name with ".py"')
     return Command(name, (sys.executable, "-m", text), Path(spec.origin) if spec.origin else None)
@@ -118,7 +119,7 @@ def helper_arguments(module: ModuleType) -> tuple[str, ...]:
 
 def _packed_arguments(text: str, role: Role) -> tuple[str, ...]:
     modules = [packed_name(text, role), PureWindowsPath(text).stem] if is_script(text) else [text]
-    module = next(filter(_find_module, modules), "")
+    module = next(filter(find_module, modules), "")
     arguments = module_arguments(module)
     if not module:
         raise UsageError(
@@ -128,7 +129,15 @@ def _packed_arguments(text: str, role: Role) -> tuple[str, ...]:
     return arguments
 
 
-def _find_module(module: str) -> ModuleSpec | None:
-    with suppress(ImportError, ValueError):
-        return find_spec(module)
+def find_module(module: str) -> ModuleSpec | None:
+    """Like `importlib.util.find_spec`, which would import the parent, and so run the script in "server.py -v"."""
+    parent, _, own_name = module.rpartition(".")
+    package = find_module(parent) if parent else None
+    if not own_name or (own_name != module and (package is None or package.submodule_search_locations is None)):
+        return None
+    folders = list(package.submodule_search_locations or ()) if package else None
+    for finder in sys.meta_path:
+        # With the whole name, a namespace package would look for its parent in `sys.modules`.
+        if spec := finder.find_spec(own_name if finder is PathFinder else module, folders):
+            return spec
     return None

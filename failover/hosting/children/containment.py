@@ -3,6 +3,7 @@
 The child cannot see to that itself, because it may be stuck, or may not have imported the library yet.
 """
 
+import itertools
 import os
 import subprocess
 import sys
@@ -10,13 +11,34 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
 
+import psutil
 import trio
 
 from failover import inherited_files
+from failover.hosting.children import reaper
 
 EXIT_TIMEOUT_S = 2.0
 
 Options = dict[str, Any]
+_numbers = itertools.count()
+
+
+def new_mark() -> dict[str, str]:
+    """Return an environment variable that identifies the descendants of one process, even after its exit."""
+    return {reaper.VARIABLE: f"{os.getpid()}-{next(_numbers)}"}
+
+
+def find_marked(mark: dict[str, str]) -> list[psutil.Process]:
+    """Return the running processes that have a mark. This reads the whole process table, so use a thread."""
+    processes = psutil.process_iter(["environ"])
+    return [each for each in processes if mark.items() <= (each.info["environ"] or {}).items()]
+
+
+def is_alive(process: psutil.Process) -> bool:
+    """Return whether a process is running. In a container, an orphan can remain a zombie forever."""
+    with suppress(psutil.Error):
+        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
+    return False
 
 
 @asynccontextmanager
@@ -26,7 +48,7 @@ async def open_contained(
     """Run a command until the block exits. Raises OSError.
 
     Args:
-        shares_terminal: Whether it gets the standard input and Ctrl+C.
+        shares_terminal: Whether it gets the standard input and Ctrl+C. Its `env` must then have a `new_mark`.
         options: Further arguments for `subprocess.Popen`.
     """
     process = None
@@ -93,15 +115,12 @@ if sys.platform == "win32":
         return process
 
 else:
-    import itertools
     import signal
 
-    from failover.hosting.children import reaper
     from failover.hosting.children.command import helper_arguments
 
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
-    _numbers = itertools.count()
 
     async def _start_detached(arguments: Sequence[str], options: Options, cleanup: AsyncExitStack) -> trio.Process:
         process, _ = await _start_with_pipe(["/bin/sh", "-c", _REAPER, "sh", *arguments], options, cleanup)
@@ -112,7 +131,7 @@ else:
         arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
     ) -> trio.Process:
         pipe = await cleanup.enter_async_context(AsyncExitStack())
-        mark = f"{os.getpid()}-{next(_numbers)}"
+        mark = options["env"][reaper.VARIABLE]
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         helper, writer = await _start_with_pipe([*helper_arguments(reaper), mark, str(os.getsid(0))], quiet, pipe)
 
@@ -122,8 +141,7 @@ else:
                 await helper.wait()
             process.kill()
 
-        marked: Options = {"env": {**options.get("env", os.environ), reaper.VARIABLE: mark}}
-        process = await trio.lowlevel.open_process(arguments, **options | marked)
+        process = await trio.lowlevel.open_process(arguments, **options)
         cleanup.push_async_callback(stop)
         os.write(writer, f"{process.pid}\n".encode())
         return process

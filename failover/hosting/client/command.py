@@ -11,7 +11,7 @@ from pathlib import PureWindowsPath
 from urllib.parse import quote
 
 from failover import UsageError
-from failover.hosting.children.command import find_command, helper_arguments, is_script, search_paths
+from failover.hosting.children.command import find_command, find_module, helper_arguments, is_script, search_paths
 from failover.hosting.client import browser
 from failover.node.hosting.watchdog_command import is_packed
 
@@ -33,10 +33,14 @@ class ClientCommand:
     environment: dict[str, str]
 
     def arguments(self, address: tuple[str, int], player: str) -> list[str]:
-        """Return the command line for a player."""
+        """Return the command line for a player. A leading space keeps a name from becoming an option."""
         if self.start[0].lower().endswith((".bat", ".cmd")):  # Windows runs these in its shell
             player = _SHELL_SYMBOL.sub("_", player)
-        return [*self.start, *(_fill(each, address, player) for each in self.templates)]
+        arguments = [*self.start]
+        for template in self.templates:
+            is_like_option = template.startswith("{name}") and player.startswith("-")
+            arguments.append(_fill(f" {template}" if is_like_option else template, address, player))
+        return arguments
 
 
 @dataclass(frozen=True)
@@ -69,6 +73,12 @@ def find_client(client: object) -> ClientCommand | Page:
     return found
 
 
+def is_own_module(name: str) -> bool:
+    """Return whether a client's first word can mean a module. A missing program may share a name with Python's."""
+    spec = None if name in sys.stdlib_module_names else find_module(name)
+    return spec is not None and spec.origin is not None
+
+
 def open_page(url: str) -> None:
     """Open a URL in the player's browser, if there is one, without waiting."""
     start = helper_arguments(browser)
@@ -86,16 +96,20 @@ def _find_program(first: str, *others: str) -> ClientCommand:
                 return _find_python_program(module, *rest)
             case (script, *rest) if is_script(script):
                 return _find_python_program(script, *rest)
+    if first == "-m" and others:
+        return _find_python_program(*others)
     if is_script(first):
         return _find_python_program(first, *others)
     if first == sys.executable and is_packed():
         raise UsageError("in a packaged game, sys.executable is the game; start client with a script's name")
     paths = [*map(str, search_paths(first)), first]
     program = next(filter(None, map(shutil.which, paths)), None)
+    if program is None and is_own_module(first):
+        return _find_python_program(first, *others)
     if program is None:
         raise UsageError(
-            f"cannot find the client's program: {first} is not an executable file beside the main script, in the "
-            "working directory or on the PATH"
+            f"cannot find the client's program: {first} is neither an importable module, nor an executable file "
+            "beside the main script, in the working directory or on the PATH"
         )
     return ClientCommand(PureWindowsPath(first).name, (program,), others, browser.system_environment())
 

@@ -2,8 +2,10 @@
 
 Many clients exit in the same way when the player closes them and when their connection closes. An exit is
 therefore a quit only if its status is 0, the client has connected, and its server has neither stalled nor closed
-the connection, and answers a probe promptly afterward. If the server is gone, the client starts again with the
+its connection, and answers a probe promptly afterward. If the server is gone, the client starts again with the
 next one. In any other case, the player decides.
+
+A wrapper may exit normally before the game that it has started. The client then lasts as long as that game.
 """
 
 import enum
@@ -17,13 +19,15 @@ from contextlib import suppress
 from typing import Any, NoReturn, cast
 
 import trio
+from psutil import Process
 
 from failover import Choice, Prompt
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.children import output
-from failover.hosting.children.containment import open_contained
+from failover.hosting.children.containment import find_marked, is_alive, new_mark, open_contained
 from failover.hosting.client.command import ClientCommand
+from failover.hosting.client.connections import Connections
 from failover.hosting.client.terminal_modes import restoring_terminal
 from failover.hosting.restarts import RESTART
 from failover.rooms import Reply
@@ -33,6 +37,9 @@ from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 PROBE_TIMEOUT_S = 2.0
 SHORT_STALL_MEMORY_S = 1.0
 """Wi-Fi has many short stalls, so one counts only if the client exits this soon after it."""
+WRAPPER_POLL_S = 0.25
+LEFTOVER_S = 2.0
+"""Once the client has connected, a process that outlives it is the game only if it has traffic this soon."""
 UNANSWERED_S = 5.0
 """A player who presses Ctrl+C after waiting this long for an answer may want a new server rather than to quit."""
 CTRL_C_STATUSES = (-signal.SIGINT, 128 + signal.SIGINT, 0xC000013A)
@@ -100,7 +107,7 @@ class LaunchedClient:
         # These describe the latest process and its latest server.
         self._tunnel: Tunnel
         self._earlier_contacts = 0
-        self._earlier_drops = 0
+        self._connections = Connections()
         self._has_connected = False
         self._has_stalled = False
         self._short_stall_at = -math.inf
@@ -124,10 +131,7 @@ class LaunchedClient:
             if tunnel is None or tunnel.is_closed or not is_wanted:
                 await self._changed.wait()
                 continue
-            self._tunnel = tunnel
-            self._earlier_contacts = self._client_end.contact_count
-            self._earlier_drops = self._client_end.drop_count
-            self._has_stalled = False
+            self._on_server(tunnel, self._client_end.contact_count)
             self.is_running = True
             try:
                 status = await self._run_process()
@@ -139,21 +143,48 @@ class LaunchedClient:
             if status is not None:
                 await self._on_exit(status)
 
+    def _on_server(self, tunnel: Tunnel, earlier_contacts: int) -> None:
+        self._tunnel = tunnel
+        self._earlier_contacts = earlier_contacts
+        self._connections = Connections()
+        self._client_end.on_accepted = self._connections.add
+        self._has_stalled = False
+
     async def _run_process(self) -> int | None:
         """Return the exit status, or None if the process had to be ended."""
         status = None
         with restoring_terminal(), output.open_pipes() as pipes:
-            environment = self._command.environment | ({"PYTHONIOENCODING": output.PIPE_ENCODING} if pipes else {})
+            mark = new_mark()
+            environment = self._command.environment | mark
+            environment |= {"PYTHONIOENCODING": output.PIPE_ENCODING} if pipes else {}
             streams = pipes if has_plain_input() else pipes | {"stdin": subprocess.DEVNULL}
             async with (
                 open_contained(self._arguments, shares_terminal=True, env=environment, **streams) as process,
                 open_unwrapping_nursery() as nursery,
             ):
                 nursery.start_soon(self._follow_server, nursery.cancel_scope)
-                status = await process.wait()
+                own_status = await process.wait()
+                if own_status == 0:
+                    await self._wait_for_descendants(mark)
+                status = own_status
                 self._has_connected = self._client_end.contact_count > self._earlier_contacts
                 nursery.cancel_scope.cancel()
         return status
+
+    async def _wait_for_descendants(self, mark: dict[str, str]) -> None:
+        """Return once they have ended, or once it is clear that none of them is the game."""
+        contacts = self._client_end.contact_count
+        is_game = contacts == self._earlier_contacts
+        deadline = trio.current_time() + LEFTOVER_S
+        running: list[Process] = []
+        while True:
+            running = list(filter(is_alive, running)) or await trio.to_thread.run_sync(find_marked, mark)
+            if not running and not self._connections.has_open:
+                return
+            await trio.sleep(WRAPPER_POLL_S)
+            is_game |= self._connections.has_open or self._client_end.contact_count != contacts
+            if not is_game and trio.current_time() >= deadline:
+                return
 
     async def _follow_server(self, process_scope: trio.CancelScope) -> None:
         while self._permission is not Permission.NOTHING:
@@ -161,10 +192,7 @@ class LaunchedClient:
             if tunnel is not None and tunnel is not self._tunnel:
                 if not self._reconnects:
                     break
-                self._tunnel = tunnel
-                self._earlier_contacts = 0
-                self._earlier_drops = self._client_end.drop_count
-                self._has_stalled = False
+                self._on_server(tunnel, 0)
             self._has_stalled |= self._is_stalled()
             is_unanswered = trio.current_time() >= self._tunnel.unanswered_since + UNANSWERED_S
             self.may_be_stuck = is_unanswered or self._has_crashed_thread()
@@ -178,6 +206,7 @@ class LaunchedClient:
             self.has_quit = True
             return
         self._has_stalled |= trio.current_time() < self._short_stall_at + SHORT_STALL_MEMORY_S
+        exited_at = trio.current_time()
         has_answer = await self._probe()
         if self._tunnel.is_closed:
             return
@@ -187,7 +216,7 @@ class LaunchedClient:
             self._make_offer(f"has failed with exit status {status}" if status > 0 else "has crashed")
         elif not self._has_connected:
             self._make_offer("has closed without connecting")
-        elif self._client_end.drop_count == self._earlier_drops + 1:  # more are normal, as with HTTP
+        elif self._connections.has_lost_one(exited_at):
             self._make_offer("has closed after the server ended its connection")
         else:
             self.has_quit = True

@@ -5,7 +5,7 @@ from typing import NamedTuple
 import trio
 
 from failover import HostChanged, MemberId
-from failover.encoding.displayed_text import displayed_title
+from failover.encoding.displayed_text import displayed_sentence
 from failover.hosting.availability import RETRY_S, STEP_S, have_all_failed, host_problem
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.tunnel import RemoteTunnel
@@ -64,7 +64,7 @@ class Waits:
     def explain(self, host: HostChanged, unable: dict[MemberId, str]) -> Explanation:
         """Return what to show while the game has a host. `unable` is the result of `unable_computers`."""
         link = self._link
-        failure = displayed_title(link.server_failure[: 2 * PROBLEM_SIZE_MAX])
+        failure = displayed_sentence(link.server_failure[: 2 * PROBLEM_SIZE_MAX])
         lag = self._describe_slow_link(host)
         problem = host_problem(host, link)
         offer = RESTART if self._dialer.silent_s >= OFFER_S else None

@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, NoReturn
 
 from failover import UsageError, WrongVersion
-from failover.encoding.displayed_text import displayed_title
+from failover.encoding.displayed_text import displayed_sentence, displayed_title
 from failover.hosting.loopback import LOOPBACK, bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
 from failover.hosting.server import listeners, messages, reports
@@ -200,7 +200,8 @@ class ServerHost(ABC):
         with self._keeper.lock:
             if self._ended is None:
                 self._ended = Reply(worker=self._saves.callbacks)
-                self._on_ended(displayed_title(text) or DEFAULT_ENDING, self._ended)
+                is_blank = not displayed_title(text)
+                self._on_ended(DEFAULT_ENDING if is_blank else displayed_sentence(text), self._ended)
             return self._ended
 
     @abstractmethod

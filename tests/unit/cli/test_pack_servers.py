@@ -48,6 +48,14 @@ def test_the_client_of_launch_and_a_toolkit_are_found(tmp_path, client):
     assert recipe.toolkit == "pygame"
 
 
+@pytest.mark.parametrize(
+    ("first", "clients"), [('"ui.main"', ["ui.main"]), ('"-m", "ui.main"', ["ui.main"]), ('"ui.exe"', [])]
+)
+def test_a_module_needs_no_interpreter_before_it(tmp_path, first, clients):
+    script = write_launched_game(tmp_path, f'[{first}, "{{port}}"]')
+    assert game_recipe(str(script), None, []).clients == clients
+
+
 def test_a_page_needs_only_the_toolkit_and_other_games_do_not_get_it(tmp_path):
     script = write_launched_game(tmp_path, '"http://{host}:{port}"')
     recipe = game_recipe(str(script), None, [])

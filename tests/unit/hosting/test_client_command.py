@@ -1,5 +1,6 @@
 """The `client` argument of `launch`."""
 
+import argparse
 import subprocess
 import sys
 
@@ -26,13 +27,27 @@ def test_a_script_runs_with_this_interpreter(tmp_path, interpreter):
     assert command.arguments(ADDRESS, "Ada {port}") == expected
 
 
-def test_a_module_runs_with_this_interpreter_from_any_folder(tmp_path, monkeypatch):
-    (tmp_path / "game").mkdir()
-    (tmp_path / "game" / "echo_port.py").write_text("import sys; print(sys.argv[1])")
+@pytest.mark.parametrize("start", [[], ["-m"], ["python", "-m"]], ids=" ".join)
+def test_a_module_runs_with_this_interpreter_from_any_folder(tmp_path, monkeypatch, start):
+    package = tmp_path / "game" / "gold" / "clients"
+    package.mkdir(parents=True)
+    (package / "echo_port.py").write_text("import sys; print(sys.argv[1])")
     monkeypatch.syspath_prepend(tmp_path / "game")
-    command = find_client(["python", "-m", "echo_port", "{port}"])
+    command = find_client([*start, "gold.clients.echo_port", "{port}"])
+    assert "gold" not in sys.modules
     assert command.start[0] == sys.executable
     assert subprocess.check_output(command.arguments(ADDRESS, "Ada"), env=command.environment).strip() == b"4321"
+
+
+def test_a_name_never_becomes_an_option():
+    parser = argparse.ArgumentParser()
+    for argument in ("name", "--separate", "--joined"):
+        parser.add_argument(argument)
+    command = ClientCommand("game", ("game",), ("{name}", "--separate", "{name}", "--joined={name}"), {})
+    for name in ("-=Ace=-", "--help", "--"):
+        given = parser.parse_args(command.arguments(ADDRESS, name)[1:])
+        assert given.name == given.separate == f" {name}"
+        assert given.joined == name
 
 
 def test_a_name_stays_text_for_a_batch_file():
@@ -65,6 +80,7 @@ def test_a_name_stays_text_in_a_url():
         ("http://localhost:8000", "client must contain {port}"),
         (["bored.py", "{port}"], "cannot find the client's script: there is no .*bored.py"),
         (["no-such-program", "{port}"], "cannot find the client's program: no-such-program"),
+        (["turtledemo", "{port}"], "turtledemo is neither an importable module, nor an executable file"),
     ],
 )
 def test_a_mistake_is_explained_before_the_start_screen(client, message):

@@ -3,6 +3,7 @@
 import math
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
+from unittest.mock import AsyncMock
 
 import pytest
 import trio
@@ -44,13 +45,14 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
         yield SimpleNamespace(wait=wait)
 
     monkeypatch.setattr("failover.hosting.client.runner.open_contained", open_process)
+    monkeypatch.setattr(LaunchedClient, "_wait_for_descendants", AsyncMock())
     tunnel = SimpleNamespace(
         is_closed=False,
         probe_count=0,
         unanswered_since=math.inf,
         send=lambda frame: nursery.start_soon(answer_probe),
     )
-    client_end = SimpleNamespace(address=("127.0.0.1", 5000), tunnel=tunnel, contact_count=0, drop_count=0)
+    client_end = SimpleNamespace(address=("127.0.0.1", 5000), tunnel=tunnel, contact_count=0)
     changed = Signal()
     client = LaunchedClient(
         ClientCommand("board.py", ("python",), (), {}),

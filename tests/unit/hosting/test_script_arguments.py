@@ -29,3 +29,16 @@ def test_a_client_that_is_run_as_the_server_starts_no_further_process(monkeypatc
     monkeypatch.setenv(VARIABLE, "1 00 1")
     with pytest.raises(UsageError, match=r"must call attach\(\)"):
         share_hosting("org.example.script", server="json")
+
+
+@pytest.mark.parametrize(
+    ("server", "message"),
+    [("mine.py --size 10", "without arguments"), ("mine.main", "not an importable"), ("mines.no", "importable")],
+)
+def test_looking_for_a_script_never_runs_it(tmp_path, monkeypatch, server, message):
+    (tmp_path / "mines").mkdir()
+    for name in ("mine.py", "mines/__init__.py"):
+        (tmp_path / name).write_text("raise SystemExit('it has run')")
+    monkeypatch.syspath_prepend(tmp_path)
+    with pytest.raises(UsageError, match=message):
+        share_hosting("org.example.script", server=server)

@@ -34,7 +34,7 @@ ORDERS = {
     " server_end __init__",
     "failover.hosting.server": "messages reports startup packed crashes listeners descendants attachment",
     "failover.hosting.children": "command reaper containment output",
-    "failover.hosting.client": "terminal_modes browser command runner",
+    "failover.hosting.client": "terminal_modes browser command connections runner",
     "failover.hosting.player": "process loops server dialer waits phases readiness advice ending supervisor"
     " handle",
     "failover.ui": "launcher start_model overlay_model transcript shared_input console terminal theme layout"

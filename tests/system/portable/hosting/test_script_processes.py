@@ -124,6 +124,16 @@ def test_a_child_may_run_the_scripts_timers_exit_hooks_and_signal_handlers(start
     assert "child process" not in ada.output
 
 
+def test_the_text_of_the_end_keeps_joiners_and_emoji_but_no_controls(relaxed_timing, tmp_path):
+    scotland = "\U0001f3f4\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
+    winners = f"\u0645\u06cc\u200c\u0631 \U0001f469\u200d\U0001f680 \u2764\ufe0f {scotland}"
+    script = write_script(tmp_path, ATTACH, f"host.end({winners + '\x1b\u202e\udc80\nwin.'!a}).result()\n")
+    with ScriptGame(bind="127.0.0.1") as game:
+        ada = game.start("Ada", {"PYTHONUTF8": "1"}, server=script)
+        ada.expect("RoomClosed")
+        assert ada.status()["prompt"] == f"{winners} win."
+
+
 def test_a_second_import_of_the_script_gets_advice_that_fits(start):
     start(ATTACH, "import server\n").expect(r"prompt: .* imported a second time.* uvicorn.run\(app\)")
 

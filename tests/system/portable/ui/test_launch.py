@@ -10,7 +10,7 @@ import psutil
 import pytest
 
 from failover.hosting import saved_games
-from failover.hosting.client.runner import UNANSWERED_S
+from failover.hosting.client.runner import LEFTOVER_S, UNANSWERED_S
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.launched import PUPPET, write_play
 from tests.system.support.program import Program
@@ -64,12 +64,13 @@ def test_closing_the_client_quits_and_keeps_the_saved_game(start, tmp_path, monk
 def test_a_guest_is_asked_if_the_server_has_ended_the_clients_connection(start):
     ada = start()
     ben = start("Ben", ada.expect(r"this ticket: (\S+)")[1])
-    connect(ben)
-    ben.type("send bye", "follow")
+    for lines in (["send bye"], ["send click", "send bye", "follow"]):  # like a map's download, and the game
+        connect(ben)
+        ben.type(*lines)
     ben.next_line(f"{OFFER}has closed after the server ended its connection.")
     ben.type("/reopen")
     next_client(ben)
-    connect(ben)
+    connect(ben, clicks=1)
     ben.type("exit 0")
     assert ben.wait(DEADLINE_S) == 0
 
@@ -213,6 +214,41 @@ def test_a_child_does_not_outlive_a_client_that_has_exited(start):
     ada.type("exit 3")
     ada.next_line(OFFER)
     wait_until_gone([child])
+
+
+WRAPPER = """
+import os, subprocess, sys, time
+subprocess.Popen([sys.executable, *sys.argv[1:]], stdin=sys.stdin)
+print("wrapper started", os.getpid())
+while not os.path.exists(__file__ + ".exit"):
+    time.sleep(0.02)
+"""
+
+
+@pytest.mark.parametrize("is_connected", [False, True])
+def test_the_game_outlasts_its_wrapper(start, tmp_path, is_connected):
+    (tmp_path / "wrapper.py").write_text(WRAPPER)
+    ada = start(client=["wrapper.py", *PUPPET])
+    wrapper = psutil.Process(int(ada.expect(r"wrapper started (\d+)\s")[1]))
+    if is_connected:
+        connect(ada)
+    (tmp_path / "wrapper.py.exit").touch()
+    wait_until_gone([wrapper])
+    time.sleep(LEFTOVER_S + 1)  # nothing must happen
+    if not is_connected:
+        connect(ada)
+    ada.type("send click")
+    ada.next_line("clicks 1")
+    ada.type("exit 0")
+    assert ada.wait(DEADLINE_S) == 0
+    assert "still in the game" not in ada.output
+
+
+def test_a_helper_that_the_client_leaves_behind_does_not_keep_the_game_open(start):
+    ada = start()
+    connect(ada)
+    ada.type("spawn", "exit 0")
+    assert ada.wait(DEADLINE_S) == 0
 
 
 def test_another_program_gets_the_players_name_as_one_argument(start):
