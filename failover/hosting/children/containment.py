@@ -3,7 +3,6 @@
 The child cannot see to that itself, because it may be stuck, or may not have imported the library yet.
 """
 
-import itertools
 import os
 import subprocess
 import sys
@@ -11,34 +10,13 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Any
 
-import psutil
 import trio
 
 from failover import inherited_files
-from failover.hosting.children import reaper
 
 EXIT_TIMEOUT_S = 2.0
 
 Options = dict[str, Any]
-_numbers = itertools.count()
-
-
-def new_mark() -> dict[str, str]:
-    """Return an environment variable that identifies the descendants of one process, even after its exit."""
-    return {reaper.VARIABLE: f"{os.getpid()}-{next(_numbers)}"}
-
-
-def find_marked(mark: dict[str, str]) -> list[psutil.Process]:
-    """Return the running processes that have a mark. This reads the whole process table, so use a thread."""
-    processes = psutil.process_iter(["environ"])
-    return [each for each in processes if mark.items() <= (each.info["environ"] or {}).items()]
-
-
-def is_alive(process: psutil.Process) -> bool:
-    """Return whether a process is running. In a container, an orphan can remain a zombie forever."""
-    with suppress(psutil.Error):
-        return process.is_running() and process.status() != psutil.STATUS_ZOMBIE
-    return False
 
 
 @asynccontextmanager
@@ -48,7 +26,7 @@ async def open_contained(
     """Run a command until the block exits. Raises OSError.
 
     Args:
-        shares_terminal: Whether it gets the standard input and Ctrl+C. Its `env` must then have a `new_mark`.
+        shares_terminal: Whether it gets the standard input and Ctrl+C. Its `env` then needs `Family.mark`.
         options: Further arguments for `subprocess.Popen`.
     """
     process = None
@@ -117,6 +95,7 @@ if sys.platform == "win32":
 else:
     import signal
 
+    from failover.hosting.children import reaper
     from failover.hosting.children.command import helper_arguments
 
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'

@@ -7,6 +7,7 @@ started a session of its own is spared, as the browser from `webbrowser` is.
 The arguments are the variable's value and the session's ID. The input is the client's process ID.
 """
 
+import itertools
 import os
 import sys
 from contextlib import suppress
@@ -14,6 +15,28 @@ from contextlib import suppress
 import psutil
 
 VARIABLE = "_FAILOVER_CLIENT"
+_numbers = itertools.count()
+
+
+class Family:
+    """In the launcher: the descendants of one client, in any session."""
+
+    def __init__(self) -> None:
+        self.mark = {VARIABLE: f"{os.getpid()}-{next(_numbers)}"}
+        """The client's environment must include this."""
+        self._known: list[psutil.Process] = []
+
+    def is_running(self) -> bool:
+        """Return whether any of them is. This may read the whole process table, so call it in a thread."""
+        if not any(map(self._has_mark, self._known)):
+            self._known = list(filter(self._has_mark, psutil.process_iter()))
+        return bool(self._known)
+
+    def _has_mark(self, process: psutil.Process) -> bool:
+        with suppress(OSError, psutil.Error):  # a zombie has no environment
+            return process.environ().get(VARIABLE) == self.mark[VARIABLE]
+        return False
+
 
 if sys.platform != "win32":
 

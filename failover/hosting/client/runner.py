@@ -19,13 +19,13 @@ from contextlib import suppress
 from typing import Any, NoReturn, cast
 
 import trio
-from psutil import Process
 
 from failover import Choice, Prompt
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.children import output
-from failover.hosting.children.containment import find_marked, is_alive, new_mark, open_contained
+from failover.hosting.children.containment import open_contained
+from failover.hosting.children.reaper import Family
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.connections import Connections
 from failover.hosting.client.terminal_modes import restoring_terminal
@@ -154,8 +154,8 @@ class LaunchedClient:
         """Return the exit status, or None if the process had to be ended."""
         status = None
         with restoring_terminal(), output.open_pipes() as pipes:
-            mark = new_mark()
-            environment = self._command.environment | mark
+            family = Family()
+            environment = self._command.environment | family.mark
             environment |= {"PYTHONIOENCODING": output.PIPE_ENCODING} if pipes else {}
             streams = pipes if has_plain_input() else pipes | {"stdin": subprocess.DEVNULL}
             async with (
@@ -165,22 +165,18 @@ class LaunchedClient:
                 nursery.start_soon(self._follow_server, nursery.cancel_scope)
                 own_status = await process.wait()
                 if own_status == 0:
-                    await self._wait_for_descendants(mark)
+                    await self._wait_for_descendants(family)
                 status = own_status
                 self._has_connected = self._client_end.contact_count > self._earlier_contacts
                 nursery.cancel_scope.cancel()
         return status
 
-    async def _wait_for_descendants(self, mark: dict[str, str]) -> None:
+    async def _wait_for_descendants(self, family: Family) -> None:
         """Return once they have ended, or once it is clear that none of them is the game."""
         contacts = self._client_end.contact_count
         is_game = contacts == self._earlier_contacts
         deadline = trio.current_time() + LEFTOVER_S
-        running: list[Process] = []
-        while True:
-            running = list(filter(is_alive, running)) or await trio.to_thread.run_sync(find_marked, mark)
-            if not running and not self._connections.has_open:
-                return
+        while await trio.to_thread.run_sync(family.is_running) or self._connections.has_open:
             await trio.sleep(WRAPPER_POLL_S)
             is_game |= self._connections.has_open or self._client_end.contact_count != contacts
             if not is_game and trio.current_time() >= deadline:

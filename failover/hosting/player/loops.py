@@ -13,13 +13,9 @@ Whatever else may have been a loop is left to the players, who get the choice to
 
 import enum
 import math
-import statistics
 from collections import defaultdict, deque
 from dataclasses import dataclass
 from itertools import pairwise
-
-from failover import MemberId
-from failover.hosting.server.messages import SaverCrashed
 
 AROUND_S = 1.0
 """How long before and after the crash the connections are observed."""
@@ -47,7 +43,7 @@ class _Crash:
     problem: str
     has_player: bool
     is_steady: bool
-    senders: list[MemberId]
+    senders: list[bytes]
     """The players whose messages could have caused the saves."""
 
 
@@ -57,7 +53,7 @@ class LoopJudge:
     def __init__(self) -> None:
         self.problem = ""
         """The `Failed.problem` that goes with `Verdict.REPLACE`."""
-        self._sent_at: defaultdict[MemberId, deque[float]] = defaultdict(lambda: deque(maxlen=MESSAGES_KEPT))
+        self._sent_at: defaultdict[bytes, deque[float]] = defaultdict(lambda: deque(maxlen=MESSAGES_KEPT))
         self._closed_at = -math.inf
         self._saved_at = -math.inf
         self._crashes: deque[_Crash] = deque()
@@ -65,7 +61,7 @@ class LoopJudge:
         self._offered_at = math.inf
         self._offered_until = -math.inf
 
-    def on_message(self, player: MemberId, now: float) -> None:
+    def on_message(self, player: bytes, now: float) -> None:
         """Record that a player has sent something to the server."""
         self._sent_at[player].append(now)
 
@@ -77,16 +73,17 @@ class LoopJudge:
         """Record a save from any thread."""
         self._saved_at = now
 
-    def on_crash(self, report: SaverCrashed, now: float) -> None:
-        """Begin to observe a crash."""
-        last_second = [age for age in report.save_ages_s if age <= report.save_ages_s[-1] + AROUND_S]
-        ages = report.save_ages_s[-max(SAVES_JUDGED_MIN, len(last_second)) :]
-        gaps = [earlier - later for earlier, later in pairwise(ages)]
-        is_steady = sum(gaps) >= STEADY_S and statistics.median(gaps) >= statistics.mean(gaps) / 2
+    def on_crash(self, problem: str, save_ages_s: list[float], has_player: bool, now: float) -> None:
+        """Begin to observe a crash, given the fields of its `SaverCrashed`."""
+        last_second = [age for age in save_ages_s if age <= save_ages_s[-1] + AROUND_S]
+        ages = save_ages_s[-max(SAVES_JUDGED_MIN, len(last_second)) :]
+        gaps = sorted(earlier - later for earlier, later in pairwise(ages))
+        median_s = gaps[len(gaps) // 2]
+        is_steady = sum(gaps) >= STEADY_S and median_s >= sum(gaps) / len(gaps) / 2
         began = now - ages[0] - AROUND_S  # a handler can lag behind its messages
         counts = {player: sum(each >= began for each in times) for player, times in self._sent_at.items()}
         senders = [player for player, count in counts.items() if count >= len(ages) // SAVES_PER_MESSAGE_MAX]
-        self._crashes.append(_Crash(now, report.problem, report.has_player, is_steady, senders))
+        self._crashes.append(_Crash(now, problem, has_player, is_steady, senders))
 
     def judge(self, now: float) -> Verdict:
         """Return what to do now. Call this regularly."""

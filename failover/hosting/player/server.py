@@ -163,7 +163,7 @@ class Server:
             self._loops.on_save(trio.current_time())
             self._submit()
         elif isinstance(message, messages.SaverCrashed):
-            self._loops.on_crash(message, trio.current_time())
+            self._loops.on_crash(*message, trio.current_time())
         elif isinstance(message, messages.End):
             self.ending = message.text
             self._changed.notify()

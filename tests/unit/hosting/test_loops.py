@@ -20,7 +20,7 @@ def verdicts(saves, *, messages=(), other_saves=(), closes=(), has_player=False)
     judge = LoopJudge()
     found = [NOTHING]
     report = SaverCrashed("crashed", [CRASH_AT - each for each in saves[-250:]], has_player)
-    events = [(CRASH_AT, lambda now: judge.on_crash(report, now))]
+    events = [(CRASH_AT, lambda now: judge.on_crash(*report, now))]
     events += [(each, judge.on_save) for each in (*saves, *other_saves)]
     events += [(each, judge.on_close) for each in closes]
     for player, times in enumerate(messages):

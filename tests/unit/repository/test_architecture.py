@@ -147,6 +147,7 @@ KNOW_THE_WORLD = {
         "rooms/saved",
         "hosting/carrier/callers",
         "hosting/server/attachment",
+        "hosting/server/crashes",
         "hosting/server/descendants",
         "hosting/server/listeners",
         "hosting/children/reaper",
