@@ -216,7 +216,7 @@ def test_three_terminals_survive_the_creator_and_resume_at_new_addresses(
     ada = start("Ada", "")
     ticket = ada.expect(rf"Send the ticket to friends in other homes\.\nTicket: ({TICKET})")[1]
     ben = start("Ben", ada.expect(r"Code: (\S+)\n")[1])
-    ben.expect("if the host is in another home, ask for a ticket")
+    ben.expect("If the host is in another home, ask for a ticket")
     ben.type(ticket)
     cyn = start("Cyn", ticket)
     check_digging([ada, ben, cyn])
