@@ -41,7 +41,7 @@ class WindowPlayer(ScreensWindow):
         self.keys("Tab", "Tab")
         self.type(code[:-2] + ("1" if code[-2] != "1" else "2") + code[-1])
         self.click("Join")
-        self.shows("No game on this network .* try again")
+        self.shows("No game on this network .* Check it")
         self.keys("Left", "BackSpace")
         self.type(code[-2].lower())
         self.keys("Return")
@@ -153,7 +153,7 @@ class TerminalPlayer(Window):
     def mistype_then_join(self, name: str, code: str) -> None:
         self.answer("Your name", name)
         self.answer("Enter a code", code[:-1] + ("1" if code[-1] != "1" else "2"))
-        self.answer("No game on this network .* try again", code.lower())
+        self.answer("No game on this network .* Check it", code.lower())
         self.shows("is the host")
 
     def ready(self) -> None:
