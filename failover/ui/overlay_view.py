@@ -357,7 +357,10 @@ class OverlayView(Screen):
             self._append_lobby(card)
         if self.caption:
             card.append_paragraph(self.caption, style.theme.hint, SMALL_SIZE)
-            card.append_buttons(self.actions)
+        actions = [*self.actions]
+        if state.restart is not None and not (state.prompt and state.prompt.find(RESTART)):
+            actions.append(Button(RESTART, "Restart server", partial(self._ask_to_confirm, RESTART)))
+        card.append_buttons(actions)
         invitations = {"code": state.code, "ticket": state.ticket}
         buttons = [
             Button(what, f"Copy {what}", partial(self._copy, text, what))
@@ -366,8 +369,6 @@ class OverlayView(Screen):
         ]
         if pages > 1:
             buttons.append(Button("page", f"Page {page + 1}/{pages}", self._turn_page))
-        if state.restart is not None and not (state.prompt and state.prompt.find(RESTART)):
-            buttons.append(Button(RESTART, "Restart server", partial(self._ask_to_confirm, RESTART)))
         if self._is_open and not self.caption:
             buttons.append(Button("close", "Close", self._toggle))
         card.append_buttons(buttons)
