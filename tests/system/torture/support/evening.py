@@ -99,6 +99,8 @@ class Evening:
         self._downloads: dict[Person, ExitStack] = {}
         self._code: str | None = None
         self._retry_at = 0.0
+        self._was_poisoned = False
+        """Whether the current round has had poisoned moves."""
         self._round_ends: list[float] = []
         self._counts: Counter[str] = Counter()
         self._longest_recovery_s = 0.0
@@ -291,6 +293,7 @@ class Evening:
         self._wait(lambda: self._dump_world(ended), "the world")
         self._wait(lambda: not any(each.has_old_client() for each in self._everyone), "old clients to end")
         self._round_ends.append(ended)
+        self._was_poisoned = False
         self._raise_firewalls()
         self._log.add(at=ended, action="recovered", players=[each.name for each in self._players])
         for person in self._away:
@@ -324,9 +327,10 @@ class Evening:
         self._send_kicks()
 
     def _restart_if_needed(self) -> None:
-        """Take an offered way out. A standby that still hangs needs the button in the list of players."""
+        """Take an offered way out. A standby that hangs, or has given up unedited, needs the overlay's button."""
         offered = [each for each in self._players if "restart" in each.screen.get("choices", ())]
-        warned = [each for each in self._players if "has not started" in each.screen.get("prompt", "")]
+        warning = "cannot take over" if self._was_poisoned else "has not started"
+        warned = [each for each in self._players if warning in each.screen.get("prompt", "")]
         if offered:
             person = self._rng.choice(offered)
             self._note("try again", person)
@@ -536,6 +540,7 @@ class Evening:
 
     def _note(self, action: str, person: Person) -> None:
         self._counts[action] += 1
+        self._was_poisoned |= action == POISON
         clock = time.strftime("%X")  # as in the programs' logs
         is_host = person.screen.get("is_host")
         details = {"name": person.name, "is_host": is_host, "is_fault": action in self._faults}
