@@ -5,34 +5,30 @@ room's thread keeps all of the library's locks and state, and waits for the call
 The rules are thus as sequential as in a direct call, and a canceled call is undone like any other that fails.
 """
 
-import ctypes
 import sys
 import threading
 import time
 import traceback
 from collections.abc import Callable
-from contextlib import suppress
 from contextvars import copy_context
 from queue import SimpleQueue
 from typing import Any
 
 from failover import FailoverError
+from failover.rooms.threads.stopping import Stopper
+from failover.worlds import VARIABLE_LOCK
 
 POLL_S = 0.25
 SLOW_S = 3.0
 """A call that takes longer is shown as a pause."""
-STOP_ATTEMPTS = 10
-STOP_WAIT_S = 0.02
+CLEANUP_S = 0.5
+"""How long a canceled call may take to run its `finally` blocks."""
 
 _delegated = threading.local()
 
 
 class CallTimedOut(FailoverError):
     """A call of the rules has exceeded its time limit."""
-
-
-class _Stop(BaseException):
-    """Raised in an abandoned call."""
 
 
 def delegated_time() -> float:
@@ -51,6 +47,7 @@ class _Call:
         self.value: Any = None
         self.error: BaseException | None = None
         self.processor_s = 0.0
+        self.stopper: Stopper | None = None
 
     def run(self) -> None:
         began = time.thread_time()
@@ -65,6 +62,8 @@ class _Call:
                 sys.setprofile(None)
             self.processor_s = time.thread_time() - began
             self.running.release()
+            if self.stopper is not None:
+                self.stopper.close()
 
 
 class RulesThread:
@@ -90,12 +89,13 @@ class RulesThread:
             )
             self._thread.start()
         call = _Call(function)
-        self._calls.put(call)
-        try:
-            self._wait_for(call, self._thread)
-        except BaseException:  # this includes Ctrl+C, if the room runs in the main thread
-            self._abandon(call, self._thread)
-            raise
+        with VARIABLE_LOCK.lent_to(self._thread):  # a move may read a view, or try a move in a `LocalRoom`
+            self._calls.put(call)
+            try:
+                self._wait_for(call, self._thread)
+            except BaseException:  # this includes Ctrl+C, if the room runs in the main thread
+                self._abandon(call, self._thread)
+                raise
         _delegated.seconds = delegated_time() + call.processor_s
         if call.error is not None:
             raise call.error
@@ -126,17 +126,16 @@ class RulesThread:
                 self._on_slow(False)
 
     def _abandon(self, call: _Call, thread: threading.Thread) -> None:
-        """End a loop at once. A blocked call gets the exception if it ever wakes, and so cannot continue."""
-        for _ in range(STOP_ATTEMPTS):  # the rules may catch it
-            if thread.is_alive():
-                ident = ctypes.c_ulong(thread.ident or 0)
-                ctypes.pythonapi.PyThreadState_SetAsyncExc(ident, ctypes.py_object(_Stop))
-            if call.running.acquire(timeout=STOP_WAIT_S):
-                break
-        self.close()
+        """End a loop at once. A blocked call ends if it ever wakes."""
+        stopper = call.stopper = Stopper(thread.ident or 0)
+        try:
+            if call.running.acquire(timeout=CLEANUP_S):
+                stopper.close()
+        finally:
+            stopper.allows_cleanup = False
+            self.close()
 
 
 def _serve(calls: SimpleQueue[_Call | None]) -> None:
-    with suppress(_Stop):  # it can arrive just after the call has returned
-        while (call := calls.get()) is not None:
-            call.run()
+    while (call := calls.get()) is not None:
+        call.run()

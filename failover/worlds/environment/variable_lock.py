@@ -21,6 +21,8 @@ class VariableLock:
         self._lock = threading.RLock()
         self._owner: int | None = None
         """The thread that holds `_lock`. Only that thread writes this, so no other can find its own id here."""
+        self._borrower: int | None = None
+        """A thread for which the owner is waiting, and which acts in its place. Only the owner writes this."""
         self._queue = threading.RLock()
         """Keeps the next move out during the readers' turn. It is always taken before `_lock`."""
         self._readers = threading.Condition()
@@ -33,7 +35,7 @@ class VariableLock:
     @contextmanager
     def held(self) -> Iterator[None]:
         """Wait for the lock, and hold it."""
-        if self._owner == threading.get_ident():
+        if threading.get_ident() in (self._owner, self._borrower):
             yield
             return
         with self._queue:
@@ -47,7 +49,7 @@ class VariableLock:
     @contextmanager
     def held_unless_busy(self, wake: Wake) -> Iterator[bool]:
         """Hold the lock and yield True, or else yield False, and call `wake` in some thread once it is free."""
-        if self._owner == threading.get_ident():
+        if threading.get_ident() in (self._owner, self._borrower):
             yield True
             return
         # A holder releases the lock before it reads `_deferred`, so either it sees this entry, or this succeeds.
@@ -61,6 +63,18 @@ class VariableLock:
                     self._woken.discard(wake)
                     self._readers.notify()
             yield is_held
+
+    @contextmanager
+    def lent_to(self, thread: threading.Thread) -> Iterator[None]:
+        """If the caller holds the lock, let another thread reenter it, while the caller waits for that thread."""
+        if self._owner != threading.get_ident():
+            yield
+            return
+        try:
+            self._borrower = thread.ident
+            yield
+        finally:
+            self._borrower = None
 
     @contextmanager
     def _attempt(self, timeout_s: float) -> Iterator[bool]:
