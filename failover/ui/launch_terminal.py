@@ -64,6 +64,7 @@ class TerminalScreens:
         self._hosting: Hosting
         self._console: _SharedConsole
         self._is_interactive = sys.stdin.isatty()
+        self.asks_on_interrupt = self._is_interactive
         self._is_inviting = False
         """Whether the client is held back, because it might clear the code off the screen."""
         if has_program and has_plain_input():

@@ -63,6 +63,7 @@ class WindowScreens:
     def __init__(self, window: Window, title: str) -> None:
         self.start_screen = window.start_screen
         self.close = window.close
+        self.asks_on_interrupt = False
         self._window = window
         self._title = title
         self._hosting: Hosting

@@ -26,6 +26,9 @@ _DEFAULT_THEME = Theme()
 class Screens(Protocol):
     """A window or the terminal."""
 
+    asks_on_interrupt: bool
+    """Whether Ctrl+C is the player's only way from a running client to the choice to restart the server."""
+
     def start_screen(self, game: str, **options: Any) -> Hosting:
         """Show the start screen."""
 
@@ -99,14 +102,14 @@ def _run_program(command: ClientCommand, hosting: Hosting, screens: Screens, *, 
     client = hosting.launch_client(command, reconnects=reconnects)
     try:
         while client.offer or not client.has_quit:
-            may_be_stuck = client.is_running and client.may_be_stuck
+            must_ask = client.is_running and screens.asks_on_interrupt
             try:
                 hosting.poll(FRAME_S)
                 if not screens.update(client):
                     return
             except KeyboardInterrupt:  # the client has received it too; a second one ends the wait
                 if _wait_for_exit(client):
-                    if not may_be_stuck or hosting.has_ended:
+                    if not must_ask or hosting.has_ended:
                         return
                     client.ask_before_quitting()
     finally:

@@ -42,7 +42,8 @@ class Pipe:
         """Called for each message from the other end."""
         self.on_end: Callable[[], None] = lambda: None
         """Called when either direction ends, and when the pipe is discarded."""
-        self._is_answered = True
+        self.is_answered = True
+        """Whether the other end has sent anything since this one last did."""
         self._send = send
         self._socket: socket.socket | None = None
         self._reading = trio.CancelScope()
@@ -136,8 +137,8 @@ class Pipe:
             if not allows(data):
                 return
             self._credit -= READ_COST + len(data)
-            self.request_count += self._is_answered
-            self._is_answered = False
+            self.request_count += self.is_answered
+            self.is_answered = False
             self._send(Frame(Kind.DATA, self.connection, data))
 
     def _on_data(self, frame: Frame) -> None:
@@ -151,7 +152,7 @@ class Pipe:
         data = bytes(self._parts) + frame.data
         self._parts.clear()
         self._backlog.append(data)
-        self._is_answered = True
+        self.is_answered = True
         self.on_data()
         if self._socket is not None and len(self._backlog) == 1:
             with suppress(OSError):  # `_write_backlog` gets the same error

@@ -50,8 +50,6 @@ class Tunnel(ABC):
         self.is_closed = False
         self.probe_count = 0
         """How many probes, or answers to them, have arrived."""
-        self.unanswered_since = math.inf
-        """When this end first sent a message after it last received one."""
         self._is_open = is_open
         self._outbox = Outbox()
         self._reassembly = Reassembly()
@@ -82,16 +80,12 @@ class Tunnel(ABC):
 
     def send(self, frame: Frame) -> None:
         """Send a connection's frame."""
-        if frame.kind is Kind.DATA:
-            self.unanswered_since = min(self.unanswered_since, trio.current_time())
         self._outbox.add(frame)
         self.flush()
 
     def send_datagram(self, flow: int, data: bytes) -> None:
         """Send a UDP datagram, unless the link has no room for it soon."""
-        now = trio.current_time()
-        self.unanswered_since = min(self.unanswered_since, now)
-        self._outbox.add_datagram(flow, data, now)
+        self._outbox.add_datagram(flow, data, trio.current_time())
         self.flush()
 
     @abstractmethod
@@ -107,8 +101,6 @@ class Tunnel(ABC):
             self.on_close()
 
     def _deliver(self, frame: Frame) -> None:
-        if frame.kind in (Kind.DATA, Kind.DATAGRAM):
-            self.unanswered_since = math.inf
         if frame.kind is Kind.DATAGRAM:
             datagram = self._reassembly.add_untrusted(frame.data)
             if datagram is not None:

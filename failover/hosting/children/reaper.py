@@ -26,11 +26,12 @@ class Family:
         """The client's environment must include this."""
         self._known: list[psutil.Process] = []
 
-    def is_running(self) -> bool:
-        """Return whether any of them is. This may read the whole process table, so call it in a thread."""
-        if not any(map(self._has_mark, self._known)):
+    def count(self) -> int:
+        """Return how many are known to be running. This may read the whole process table, so use a thread."""
+        self._known = list(filter(self._has_mark, self._known))
+        if not self._known:
             self._known = list(filter(self._has_mark, psutil.process_iter()))
-        return bool(self._known)
+        return len(self._known)
 
     def _has_mark(self, process: psutil.Process) -> bool:
         with suppress(OSError, psutil.Error):  # a zombie has no environment

@@ -36,11 +36,20 @@ class Connections:
         self._sessions: deque[_Ended] = deque(maxlen=SESSIONS_KEPT)
         self._brief_drops = 0
         self._is_latest_dropped = False
+        self._is_latest_answered = True
+        self._has_had_answers = False
+        """Whether a brief connection has ended after the server's answer, as each of HTTP's should."""
+        self._ended_at = -math.inf
 
     @property
     def has_open(self) -> bool:
         """Whether any connection is open."""
         return bool(self._opened_at)
+
+    @property
+    def left_at(self) -> float:
+        """When the last connection ended, or minus infinity if any is open, or there has been none."""
+        return -math.inf if self.has_open else self._ended_at
 
     def add(self, pipe: Pipe) -> None:
         """Follow a connection that the server has accepted."""
@@ -52,7 +61,8 @@ class Connections:
     def has_lost_one(self, exited_at: float) -> bool:
         """Return whether the server may have caused the client's exit by closing a connection."""
         if not self._sessions:  # a client that connects for each request has many drops
-            return self._is_latest_dropped and self._brief_drops == 1
+            is_unusual = self._brief_drops == 1 or (self._has_had_answers and not self._is_latest_answered)
+            return self._is_latest_dropped and is_unusual
         drop_times = [each.ended_at for each in self._sessions if each.is_dropped]
         dropped_at = max(drop_times, default=-math.inf)
         if len(drop_times) > 1 and exited_at > dropped_at + REACTION_S:  # as when HTTP's keep-alive times out
@@ -65,9 +75,11 @@ class Connections:
         opened_at = self._opened_at.pop(pipe, None)
         if opened_at is None:
             return
-        now = trio.current_time()
+        now = self._ended_at = trio.current_time()
         self._is_latest_dropped = pipe.has_peer_closed_first
+        self._is_latest_answered = pipe.is_answered
         if pipe.request_count > 1 or now >= opened_at + SESSION_S:
             self._sessions.append(_Ended(opened_at, now, pipe.has_peer_closed_first))
         else:
             self._brief_drops += pipe.has_peer_closed_first
+            self._has_had_answers |= pipe.is_answered

@@ -38,10 +38,9 @@ PROBE_TIMEOUT_S = 2.0
 SHORT_STALL_MEMORY_S = 1.0
 """Wi-Fi has many short stalls, so one counts only if the client exits this soon after it."""
 WRAPPER_POLL_S = 0.25
+SAME_MOMENT_S = 3 * WRAPPER_POLL_S
 LEFTOVER_S = 2.0
-"""Once the client has connected, a process that outlives it is the game only if it has traffic this soon."""
-UNANSWERED_S = 5.0
-"""A player who presses Ctrl+C after waiting this long for an answer may want a new server rather than to quit."""
+"""How long the other processes get to connect, once the one that has had the connection has exited."""
 CTRL_C_STATUSES = (-signal.SIGINT, 128 + signal.SIGINT, 0xC000013A)
 """How a process that Ctrl+C has ended appears on POSIX, under a shell script or Java, and on Windows."""
 
@@ -67,7 +66,6 @@ class LaunchedClient:
     Args:
         changed: Notified of each new tunnel and answered probe, and at least at each of the supervisor's steps.
         is_stalled: Returns whether the traffic of an open tunnel is being held up.
-        has_crashed_thread: See `ServerLink`.
         restart_server: See `Hosting`.
         late_s: An answer that takes this long reveals a shorter stall, on which the client may have timed out.
     """
@@ -82,14 +80,11 @@ class LaunchedClient:
         *,
         reconnects: bool,
         is_stalled: Callable[[], bool],
-        has_crashed_thread: Callable[[], bool],
         restart_server: Callable[[], Reply[None]],
         late_s: float,
     ) -> None:
         self.is_running = False
         self.has_quit = False
-        self.may_be_stuck = False
-        """Whether the latest process's server, although it is running, may have stopped serving the game."""
         self.offer: Prompt[Reply[None]] | None = None
         """Asks whether to reopen the client or to quit."""
         self._command = command
@@ -99,7 +94,6 @@ class LaunchedClient:
         self._token = token
         self._reconnects = reconnects
         self._is_stalled = is_stalled
-        self._has_crashed_thread = has_crashed_thread
         self._restart_server = restart_server
         self._late_s = late_s
         self._permission = Permission.NOTHING
@@ -121,7 +115,9 @@ class LaunchedClient:
 
     def ask_before_quitting(self) -> None:
         """Make an offer for a client that Ctrl+C has ended. While it runs, a terminal can offer no restart."""
-        self._make_offer("was interrupted")
+        text = f"{self._command.name} has closed. Press Ctrl+C again to quit, or choose how to continue."
+        restart = Choice("restart", RESTART.label, RESTART.loss, 0, self._on_choice)
+        self.offer = Prompt(text, (restart, *self._choices()), seconds_left=None, is_urgent=True)
 
     async def run(self) -> NoReturn:
         """Start the client whenever it is needed. An offer keeps the game open even if `has_quit` is true."""
@@ -172,15 +168,17 @@ class LaunchedClient:
         return status
 
     async def _wait_for_descendants(self, family: Family) -> None:
-        """Return once they have ended, or once it is clear that none of them is the game."""
-        contacts = self._client_end.contact_count
-        is_game = contacts == self._earlier_contacts
-        deadline = trio.current_time() + LEFTOVER_S
-        while await trio.to_thread.run_sync(family.is_running) or self._connections.has_open:
-            await trio.sleep(WRAPPER_POLL_S)
-            is_game |= self._connections.has_open or self._client_end.contact_count != contacts
-            if not is_game and trio.current_time() >= deadline:
+        """Return once they have ended, or once one has exited just as the client's last connection closed."""
+        exited_at = trio.current_time()
+        earlier_count = 0
+        while (count := await trio.to_thread.run_sync(family.count)) or self._connections.has_open:
+            if count < earlier_count:
+                exited_at = trio.current_time()
+            earlier_count = count
+            left_at = self._connections.left_at
+            if abs(left_at - exited_at) < SAME_MOMENT_S and trio.current_time() >= left_at + LEFTOVER_S:
                 return
+            await trio.sleep(WRAPPER_POLL_S)
 
     async def _follow_server(self, process_scope: trio.CancelScope) -> None:
         while self._permission is not Permission.NOTHING:
@@ -190,8 +188,6 @@ class LaunchedClient:
                     break
                 self._on_server(tunnel, 0)
             self._has_stalled |= self._is_stalled()
-            is_unanswered = trio.current_time() >= self._tunnel.unanswered_since + UNANSWERED_S
-            self.may_be_stuck = is_unanswered or self._has_crashed_thread()
             if trio.current_time() >= self._tunnel.unacknowledged_since + self._late_s:
                 self._short_stall_at = trio.current_time()
             await self._changed.wait()
@@ -237,13 +233,12 @@ class LaunchedClient:
         return has_answer
 
     def _make_offer(self, problem: str) -> None:
-        labels = {"reopen": "Reopen it", "quit": "Quit the game"}
-        choices = [Choice(cast("Any", name), label, "", 0, self._on_choice) for name, label in labels.items()]
         text = f"You are still in the game, but its program, {self._command.name}, {problem}."
-        if self.may_be_stuck:
-            text += " The server may be stuck."
-            choices.insert(0, Choice("restart", RESTART.label, RESTART.loss, 0, self._on_choice))
-        self.offer = Prompt(text, tuple(choices), seconds_left=None, is_urgent=True)
+        self.offer = self.offer or Prompt(text, self._choices(), seconds_left=None, is_urgent=True)
+
+    def _choices(self) -> tuple[Choice[Reply[None]], ...]:
+        labels = {"reopen": "Reopen it", "quit": "Quit the game"}
+        return tuple(Choice(cast("Any", name), label, "", 0, self._on_choice) for name, label in labels.items())
 
     def _on_choice(self, choice: Choice[Reply[None]]) -> Reply[None]:
         self.has_quit = str(choice.name) == "quit"

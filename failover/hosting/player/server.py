@@ -162,7 +162,7 @@ class Server:
             self._unconfirmed = message
             self._loops.on_save(trio.current_time())
             self._submit()
-        elif isinstance(message, messages.SaverCrashed):
+        elif isinstance(message, messages.ThreadCrashed):
             self._loops.on_crash(*message, trio.current_time())
         elif isinstance(message, messages.End):
             self.ending = message.text

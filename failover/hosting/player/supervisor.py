@@ -97,7 +97,6 @@ class Supervisor(OwnServer):
             self._token,
             reconnects=reconnects,
             is_stalled=lambda: self._role.link.is_paused or self._silent_s >= SILENT_S,
-            has_crashed_thread=lambda: self._role.link.has_crashed_thread,
             restart_server=restart_server,
             late_s=MemberInternals(self._role.link.member).promise_s / 3,  # 0.27 s by default
         )
@@ -375,7 +374,8 @@ class Supervisor(OwnServer):
                     await period.flush()  # an earlier server of this period may have left a save
                     is_from_peer = self._readiness.reads_as_peer(self._process, link)
                     edited = b"" if is_from_peer else self._process.constants_digest.encode()
-                    await period.log.set_server(server_id, link.server_failure, edited)
+                    failure = "" if link.server_id else link.server_failure  # only its successor repeats it
+                    await period.log.set_server(server_id, failure, edited)
                 elif server is not None and link.server_failure and life.served_s >= NOTICE_S:
                     await period.log.set_server(server.id, "")
                 elif server is not None and server.is_clocked and period.log.is_time_stale:

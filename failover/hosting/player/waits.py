@@ -75,7 +75,8 @@ class Waits:
         elif problem is None and self._dialer.silent_s >= WAIT_S and not lag:
             # After an outage, `host` is still the old one.
             name = next((each.name for each in link.people if each.id == self._leader), host.name)
-            problem = HostUnavailable(name, f"{failure} Waiting for the server on {name}'s computer.".strip())
+            cause = "" if link.server_id else failure  # a later server makes that old news
+            problem = HostUnavailable(name, f"{cause} Waiting for the server on {name}'s computer.".strip())
         elif problem is None:
             offer = None
 

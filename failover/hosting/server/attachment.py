@@ -293,7 +293,7 @@ class _ChildHost(ServerHost):
         """The latest message, and when it arrived."""
         self._latest_reading = 0.0
         self._started = threading.Event()
-        self._crashes = CrashWatch(self._on_crash, self._on_saver_crashed)
+        self._crashes = CrashWatch(self._on_crash, self._on_thread_crashed)
         show_clock(keeper.codec.clocked, self._room_time)
         os.environ[messages.DESCENDANT_VARIABLE] = str(setting)
         codec = keeper.codec
@@ -355,11 +355,11 @@ class _ChildHost(ServerHost):
         if not self._is_forked:
             self._report(failed)
 
-    def _on_saver_crashed(self, report: messages.SaverCrashed) -> None:
+    def _on_thread_crashed(self, report: messages.ThreadCrashed) -> None:
         if not self._is_forked:
             self._report(report)
 
-    def _report(self, failed: messages.Failed | messages.SaverCrashed) -> None:
+    def _report(self, failed: messages.Failed | messages.ThreadCrashed) -> None:
         self._flush()
         reports.flush_stderr()
         self._send(failed)

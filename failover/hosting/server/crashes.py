@@ -7,8 +7,8 @@ end the server, so only these do so at once:
 - a thread that saves, and is older than the first connection, such as a physics loop;
 - an asyncio task that has kept saving since before that connection, and whose exception no other task retrieves.
 
-Any other thread or task that has kept saving is reported to the player's process, which sees the traffic, and so
-can judge whether it was a game loop; see `player/loops.py`.
+Any other thread, and any other task that has saved, is reported to the player's process, which sees the traffic,
+and so can judge whether it was a game loop; see `player/loops.py`.
 """
 
 import sys
@@ -24,7 +24,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
 
-from failover.hosting.server.messages import SaverCrashed
+from failover.hosting.server.messages import ThreadCrashed
 from failover.hosting.server.reports import crash_message
 
 if TYPE_CHECKING:
@@ -51,18 +51,18 @@ class CrashWatch:
 
     Args:
         on_crash: Receives an exception that must end the server, and a function that prints its traceback.
-        on_saver_crashed: Receives the report of one that may have to. Its traceback has been printed.
+        on_thread_crashed: Receives the report of one that may have to. Its traceback has been printed.
     """
 
     def __init__(
         self,
         on_crash: Callable[[BaseException, Callable[[], object]], None],
-        on_saver_crashed: Callable[[SaverCrashed], None],
+        on_thread_crashed: Callable[[ThreadCrashed], None],
     ) -> None:
         self.late_ports: set[int] = set()
         """The players' ports that were introduced after the main thread had ended."""
         self._on_crash = on_crash
-        self._on_saver_crashed = on_saver_crashed
+        self._on_thread_crashed = on_thread_crashed
         self._activities: WeakKeyDictionary[threading.Thread | asyncio.Task[Any], _Activity] = WeakKeyDictionary()
         self._early_threads: WeakSet[threading.Thread] | None = None
         self._main_hook = sys.excepthook
@@ -79,8 +79,8 @@ class CrashWatch:
         if task := _current_task():
             saved_at = self._activity_of(task).saved_at
             saved_at.append(now)
-            if len(saved_at) == LOOP_SAVES_MIN:
-                task.add_done_callback(lambda _: task.get_loop().call_later(RETRIEVAL_S, self._check_task, task))
+            if len(saved_at) == 1:
+                task.add_done_callback(self._on_task_done)
 
     def record_player_lookup(self) -> None:
         """Record that the calling thread or task serves a player."""
@@ -127,14 +127,17 @@ class CrashWatch:
             self._on_crash(error, print_traceback)
             return
         print_traceback()
-        if isinstance(error, Exception) and len(activity.saved_at) >= LOOP_SAVES_MIN:
+        if isinstance(error, Exception):
             self._report(error, activity)
 
+    def _on_task_done(self, task: asyncio.Task[Any]) -> None:
+        if _has_unretrieved_error(task):
+            task.get_loop().call_later(RETRIEVAL_S, self._check_task, task)
+
     def _check_task(self, task: asyncio.Task[Any]) -> None:
-        is_unretrieved = getattr(task, "_log_traceback", False)  # asyncio reports this only on garbage collection
-        if is_unretrieved and (error := task.exception()):
+        if _has_unretrieved_error(task) and (error := task.exception()):
             activity = self._activity_of(task)
-            if activity.is_early:
+            if activity.is_early and len(activity.saved_at) >= LOOP_SAVES_MIN:
                 self._on_crash(error, partial(traceback.print_exception, error))
             else:
                 traceback.print_exception(error)
@@ -143,7 +146,11 @@ class CrashWatch:
     def _report(self, error: BaseException, activity: _Activity) -> None:
         now = time.monotonic()
         ages_s = [now - each for each in activity.saved_at]
-        self._on_saver_crashed(SaverCrashed(crash_message(error).problem, ages_s, activity.has_player))
+        self._on_thread_crashed(ThreadCrashed(crash_message(error).problem, ages_s, activity.has_player))
+
+
+def _has_unretrieved_error(task: asyncio.Task[Any]) -> bool:
+    return getattr(task, "_log_traceback", False)  # asyncio reports this only on garbage collection
 
 
 def _current_task() -> asyncio.Task[Any] | None:

@@ -154,8 +154,8 @@ class Failed(NamedTuple):
         return zlib.crc32(self.problem.encode())
 
 
-class SaverCrashed(NamedTuple):
-    """A thread or a task that has saved many times has crashed. It may have been a game loop, or a handler."""
+class ThreadCrashed(NamedTuple):
+    """A thread or an asyncio task has crashed. It may have been a game loop, or a handler."""
 
     problem: str
     """See `Failed`."""
@@ -173,7 +173,7 @@ class Done(NamedTuple):
 
 
 ToChild = Check | Start | Clock | Players | Introduce | Forget | Saved | Ended | Flush
-FromChild = Attached | Listening | Save | End | Mistake | Loss | Misfit | Failed | SaverCrashed | Done
+FromChild = Attached | Listening | Save | End | Mistake | Loss | Misfit | Failed | ThreadCrashed | Done
 Message = ToChild | FromChild
 
 _TYPES = {each.__name__: each for each in get_args(Message)}

@@ -187,7 +187,27 @@ def test_the_launcher_reads_the_terminal_only_while_the_player_must_choose(lan, 
     assert "/help" not in ben.output
 
 
-def test_ctrl_c_goes_to_the_client_and_quits_unless_that_catches_it(start_in_terminal):
+def test_ctrl_c_closes_the_client_and_offers_a_restart_and_a_second_one_quits(start_in_terminal):
+    ada = start_in_terminal("Ada")
+    ada.press("connect\nrelease\nsend click\n")
+    ada.next_line("clicks 1")
+    ada.press("send hang\n")
+    ada.press("\x03")
+    ada.next_line("Type /restart")
+    wait_for(lambda: ada.press("/restart\n") or ada.poll_line("Ada has restarted the server"), lambda: ada.output)
+
+    def has_reconnected():  # the client is restarted with the new server
+        ada.press("\nconnect\n")
+        return ada.poll_line("clicks 1")
+
+    wait_for(has_reconnected, lambda: ada.output)
+    ada.press("\x03")
+    ada.next_line("Press Ctrl.C again to quit")
+    ada.press("\x03")
+    assert ada.wait(DEADLINE_S) == 0
+
+
+def test_ctrl_c_goes_to_a_client_that_catches_it(start_in_terminal):
     ada = start_in_terminal("Ada")
     ada.press("catch\n")
     ada.next_line("client has read catch")
@@ -195,10 +215,7 @@ def test_ctrl_c_goes_to_the_client_and_quits_unless_that_catches_it(start_in_ter
     ada.next_line("client has caught Ctrl")
     ada.press("connect\n")
     ada.next_line("clicks 0")
-    ada.press("release\n")
-    ada.next_line("client has read release")
-    ada.press("\x03")
-    assert ada.wait(DEADLINE_S) == 0
+    assert ada.poll() is None
     assert ada.output.count("client started") == 1
 
 

@@ -25,9 +25,10 @@ CASES = {
     "a lost game beside polls": ([(0, 90, "server"), *POLLS], True),
     "a reconnection, and a quit": ([(0, 50, "server"), (51, 100, "client")], False),
     "polls": (POLLS, False),
+    "polls, of which the last gets no answer": ([*POLLS, (99.5, 99.6, "server", 1, False)], True),
     "keep-alive timeouts": ([(0, 20, "server"), (30, 50, "server"), (60, 90, "server")], False),
 }
-"""When each connection opens and ends, who closes it, and how many requests it carries."""
+"""When each connection opens and ends, who closes it, its number of requests, and whether it is answered."""
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -35,10 +36,11 @@ async def test_only_the_loss_of_a_session_that_the_client_has_not_outlived_count
     history, is_lost = CASES[case]
     connections = Connections()
 
-    async def use(opened_at, ended_at, closer, request_count=1):
+    async def use(opened_at, ended_at, closer, request_count=1, is_answered=True):
         await trio.sleep_until(opened_at)
         pipe = Pipe(1, lambda frame: None)
         pipe.request_count = request_count
+        pipe.is_answered = is_answered
         connections.add(pipe)
         await trio.sleep_until(ended_at)
         if closer == "server":

@@ -36,11 +36,11 @@ def save_and_fail(watch, kind):
     raise ValueError
 
 
-CASES = {"early": ["crash"], "late": [(100, False)], "handler": [(100, True)], "brief": []}
+CASES = {"early": ["crash"], "late": [(100, False)], "handler": [(100, True)], "brief": [(1, False)]}
 
 
 @pytest.mark.parametrize(("kind", "expected"), (CASES | {"awaited": []}).items())
-def test_a_task_that_keeps_saving_is_reported_unless_another_handles_its_error(watch, reported, kind, expected):
+def test_a_task_that_crashes_is_reported_unless_another_handles_its_error(watch, reported, kind, expected):
     async def run():
         save_and_fail(watch, kind)
 
@@ -59,7 +59,7 @@ def test_a_task_that_keeps_saving_is_reported_unless_another_handles_its_error(w
 
 
 @pytest.mark.parametrize(("kind", "expected"), CASES.items())
-def test_a_thread_that_keeps_saving_is_reported(watch, reported, kind, expected):
+def test_a_thread_that_crashes_is_reported(watch, reported, kind, expected):
     if kind != "early":
         watch.record_connection(40_000)
     thread = threading.Thread(target=save_and_fail, args=(watch, kind))

@@ -49,7 +49,6 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
     tunnel = SimpleNamespace(
         is_closed=False,
         probe_count=0,
-        unanswered_since=math.inf,
         send=lambda frame: nursery.start_soon(answer_probe),
     )
     client_end = SimpleNamespace(address=("127.0.0.1", 5000), tunnel=tunnel, contact_count=0)
@@ -62,7 +61,6 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
         trio.lowlevel.current_trio_token(),
         reconnects=False,
         is_stalled=lambda: False,
-        has_crashed_thread=lambda: False,
         restart_server=None,
         late_s=0.3,
     )

@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from failover.hosting.player.loops import OFFER_S, LoopJudge, Verdict
-from failover.hosting.server.messages import SaverCrashed
+from failover.hosting.server.messages import ThreadCrashed
 
 CRASH_AT = 100.0
 NOTHING, OFFER, REPLACE = Verdict
@@ -19,7 +19,7 @@ def verdicts(saves, *, messages=(), other_saves=(), closes=(), has_player=False)
     """Return the verdicts of the next minute, without repetitions. `messages` has the times for each player."""
     judge = LoopJudge()
     found = [NOTHING]
-    report = SaverCrashed("crashed", [CRASH_AT - each for each in saves[-250:]], has_player)
+    report = ThreadCrashed("crashed", [CRASH_AT - each for each in saves[-250:]], has_player)
     events = [(CRASH_AT, lambda now: judge.on_crash(*report, now))]
     events += [(each, judge.on_save) for each in (*saves, *other_saves)]
     events += [(each, judge.on_close) for each in closes]
@@ -44,7 +44,7 @@ TURNS = every(2)
         (every(1 / 240), {}),
         (every(3), {}),
         ([each for each in FRAMES if not 99.3 < each < 99.6], {}),
-        (FRAMES, {"messages": [every(0.5, 200)] * 2, "other_saves": every(0.5, 200)}),
+        (FRAMES, {"messages": [every(0.5, 200)] * 2}),
         (FRAMES, {"messages": [ALL_ALONG] * 2}),
         (FRAMES, {"closes": [90]}),
     ],
@@ -67,6 +67,12 @@ def test_a_crashed_loop_replaces_the_server(saves, traffic):
         (sorted(TURNS * 5), {"messages": [TURNS]}, [OFFER]),
         (sorted(TURNS * 5), {"messages": [TURNS], "closes": [99.99]}, []),
         (every(0.001, since=99.9), {"messages": [[99.9]]}, [OFFER]),
+        (FRAMES, {"other_saves": ALL_ALONG}, [OFFER, NOTHING]),
+        (every(2), {"other_saves": every(2, 200, since=61.5)}, [OFFER, NOTHING]),
+        (every(1), {"other_saves": every(1, 200, since=60.5), "closes": [96]}, []),
+        ([99.9], {}, [OFFER]),
+        ([], {}, [OFFER]),
+        ([], {"closes": [99.99]}, []),
     ],
     ids=[
         "the only player",
@@ -79,6 +85,12 @@ def test_a_crashed_loop_replaces_the_server(saves, traffic):
         "several saves for each move",
         "a player quits between turns",
         "a burst",
+        "each player has a ticking thread",
+        "those tick slowly",
+        "one of those notices late that its player has quit",
+        "one of a chain of timers",
+        "a timer that has not saved yet",
+        "a spectator quits",
     ],
 )
 def test_what_may_be_a_handler_gets_at_most_an_offer(saves, traffic, expected):

@@ -1,7 +1,6 @@
 """`launch` without a window: when it restarts its client, when it quits, and when it asks."""
 
 import os
-import signal
 import sys
 import time
 from contextlib import ExitStack
@@ -10,8 +9,8 @@ import psutil
 import pytest
 
 from failover.hosting import saved_games
-from failover.hosting.client.runner import LEFTOVER_S, UNANSWERED_S
-from tests.support.waiting import DEADLINE_S, wait_for
+from failover.hosting.client.runner import LEFTOVER_S, SAME_MOMENT_S
+from tests.support.waiting import DEADLINE_S
 from tests.system.support.launched import PUPPET, write_play
 from tests.system.support.program import Program
 from tests.system.support.script_game import wait_until_gone
@@ -156,23 +155,6 @@ def test_an_exit_is_not_a_quit_while_the_hosts_script_is_frozen(start):
     ben.next_line(f"{OFFER}has closed, possibly because the connection was interrupted.")
 
 
-@pytest.mark.long
-@pytest.mark.skipif(sys.platform == "win32", reason="Windows cannot send Ctrl+C to one process")
-def test_ctrl_c_in_a_client_that_gets_no_answer_offers_to_restart_the_server(start):
-    ada = start()
-    connect(ada)
-    ada.type("send click", "release", "send hang")
-    ada.next_line("client has read release")
-    time.sleep(2 * UNANSWERED_S)  # a deadlock has no sign to wait for
-    ada.send_signal(signal.SIGINT)
-    ada.client.send_signal(signal.SIGINT)
-    ada.next_line(f"{OFFER}was interrupted. The server may be stuck.")
-    ada.type("/restart")
-    ada.next_line("Ada has restarted the server")
-    wait_for(lambda: ada.output.count("client started") > 1)
-    connect(ada, clicks=1)
-
-
 def test_a_client_that_reconnects_is_not_restarted(start):
     ada = start(reconnects=True)
     connect(ada)
@@ -225,17 +207,21 @@ while not os.path.exists(__file__ + ".exit"):
 """
 
 
-@pytest.mark.parametrize("is_connected", [False, True])
-def test_the_game_outlasts_its_wrapper(start, tmp_path, is_connected):
+@pytest.mark.parametrize("state", ["starting", "connected", "between requests"])
+def test_the_game_outlasts_its_wrapper(start, tmp_path, state):
     (tmp_path / "wrapper.py").write_text(WRAPPER)
     ada = start(client=["wrapper.py", *PUPPET])
     wrapper = psutil.Process(int(ada.expect(r"wrapper started (\d+)\s")[1]))
-    if is_connected:
+    if state != "starting":
         connect(ada)
+    if state == "between requests":
+        ada.type("send bye")
+        ada.next_line("client has read send bye")
+        time.sleep(2 * SAME_MOMENT_S)
     (tmp_path / "wrapper.py.exit").touch()
     wait_until_gone([wrapper])
     time.sleep(LEFTOVER_S + 1)  # nothing must happen
-    if not is_connected:
+    if state != "connected":
         connect(ada)
     ada.type("send click")
     ada.next_line("clicks 1")
