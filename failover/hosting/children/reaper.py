@@ -30,7 +30,8 @@ class Family:
         """Return how many are known to be running. This may read the whole process table, so use a thread."""
         self._known = list(filter(self._has_mark, self._known))
         if not self._known:
-            self._known = list(filter(self._has_mark, psutil.process_iter()))
+            with suppress(OSError, IndexError):  # psutil raises these without /proc
+                self._known = list(filter(self._has_mark, psutil.process_iter()))
         return len(self._known)
 
     def _has_mark(self, process: psutil.Process) -> bool:

@@ -201,6 +201,8 @@ def test_ctrl_c_closes_the_client_and_offers_a_restart_and_a_second_one_quits(st
         return ada.poll_line("clicks 1")
 
     wait_for(has_reconnected, lambda: ada.output)
+    ada.press("release\n")  # Python ignores a KeyboardInterrupt that strikes a finalizer
+    ada.next_line("client has read release")
     ada.press("\x03")
     ada.next_line("Press Ctrl.C again to quit")
     ada.press("\x03")
