@@ -80,6 +80,9 @@ async def hear(member: failover.Member) -> None:
 
 
 async def test_all_library_code_is_protected_from_keyboard_interrupts(tmp_path, relaxed_timing):
+    for name in failover.__all__:  # otherwise, this test's first use of a name would run its import
+        getattr(failover, name)
+
     def member(name, **options):
         return failover.open_member(Ledger(), storage=tmp_path / name, bind="127.0.0.1", serve=serve, **options)
 
