@@ -18,6 +18,7 @@ from failover.util.sources import file_digest, packed_digest
 
 Role = Literal["server", "client"]
 Stamps = dict[Path, tuple[int, int]]
+EXAMPLE = '["server.py", "--size", "10"]'
 
 
 @dataclass(frozen=True)
@@ -29,11 +30,13 @@ class Command:
     arguments: tuple[str, ...]
     path: Path | None = None
     """The script's source, unless the game is packaged."""
+    packed_module: str = ""
+    """The module that holds the script if the game is packaged."""
 
     def read_digest(self) -> bytes:
         """Return what identifies this copy of the script; see `util.sources`."""
         if self.path is None:
-            return packed_digest(self.arguments[-1])
+            return packed_digest(self.packed_module)
         return file_digest(main_file(self.path))
 
     def read_stamps(self) -> Stamps:
@@ -68,23 +71,35 @@ def packed_name(script: str, role: Role) -> str:
 
 def find_command(server: object, role: Role = "server") -> Command:
     """Return the command for an argument of `share_hosting` or `launch`, or raise UsageError."""
-    text = os.fspath(server) if isinstance(server, os.PathLike) else server
-    if not isinstance(text, str) or not text:
-        raise UsageError(f'server must name a script or a module, as in "server.py", got {server!r:.80}')
+    text, *arguments = _checked_words(server)
     name = PureWindowsPath(text).name
     if VARIABLE in os.environ:  # each process would start another
         raise UsageError(f"{name} runs as the server, so it must call attach() instead of share_hosting()")
     if is_packed():
-        return Command(name, _packed_arguments(text, role))
+        module = _find_packed_module(text, role)
+        return Command(name, (*module_arguments(module), *arguments), packed_module=module)
     if is_script(text):
         path = _find_script(text, role)
-        return Command(name, (sys.executable, str(path)), path)
+        return Command(name, (sys.executable, str(path), *arguments), path)
     spec = find_module(text)
     if spec is None and len(text.split()) > 1:
-        raise UsageError(f"{role} must name only a script or a module, without arguments, got {text!r:.80}")
+        raise UsageError(f"{role} must list each argument separately, as in {EXAMPLE}, got {text!r:.80}")
     if spec is None:
         raise UsageError(f'{role}={text!r} is not an importable module; for a script, pass its name with ".py"')
-    return Command(name, (sys.executable, "-m", text), Path(spec.origin) if spec.origin else None)
+    return Command(name, (sys.executable, "-m", text, *arguments), Path(spec.origin) if spec.origin else None)
+
+
+def _checked_words(server: object) -> list[str]:
+    items = server if isinstance(server, list | tuple) else [server]
+    words = [os.fsdecode(each) for each in items if isinstance(each, str | os.PathLike)]
+    if not words or not words[0] or len(words) < len(items):
+        raise UsageError(
+            f'server must name a script or a module, as in "server.py", or be a list of strings, as in {EXAMPLE}, '
+            f"got {server!r:.80}"
+        )
+    if any("\0" in each for each in words):
+        raise UsageError(f"a command line cannot contain a NUL character, got {server!r:.80}")
+    return words
 
 
 def search_paths(text: str) -> list[Path]:
@@ -117,16 +132,15 @@ def helper_arguments(module: ModuleType) -> tuple[str, ...]:
     return module_arguments(module.__name__) if is_packed() else (sys.executable, "-P", str(module.__file__))
 
 
-def _packed_arguments(text: str, role: Role) -> tuple[str, ...]:
+def _find_packed_module(text: str, role: Role) -> str:
     modules = [packed_name(text, role), PureWindowsPath(text).stem] if is_script(text) else [text]
     module = next(filter(find_module, modules), "")
-    arguments = module_arguments(module)
     if not module:
         raise UsageError(
             f"the {role}, {text}, is not part of this packaged game; pass --{role} to `failover pack game`, or "
             f"--hidden-import {modules[-1]} to PyInstaller"
         )
-    return arguments
+    return module
 
 
 def find_module(module: str) -> ModuleSpec | None:
