@@ -2,7 +2,7 @@
 
 - `program` turns a Python program into a self-contained folder with PyInstaller.
 - `licenses` collects the licenses of everything in such a folder, and `crates` those of the Rust code in it.
-- `servers` finds a game's server and client scripts.
+- `servers` finds a game's server and client scripts, and `server_check` tries the packed server.
 - `packages` combines the sidecar with the Godot, Node.js and Unity sources in `failover/sidecar/packages`.
 - `sidecar_main` is the entry point of the packed sidecar.
 """
@@ -16,7 +16,7 @@ from pathlib import Path
 
 import click
 
-from failover.cli.pack import packages, program
+from failover.cli.pack import packages, program, server_check
 
 output_option = click.option(
     "--output",
@@ -91,6 +91,7 @@ def engines(sidecars: Path | None, output: Path) -> None:
     metavar="SCRIPT",
     help="The script that the game passes to `launch`.  [default: the one that its source names]",
 )
+@click.option("--skip-server-check", is_flag=True, help="Do not run the packed server as far as `attach`.")
 @identity_option
 @output_option
 def game(
@@ -100,6 +101,7 @@ def game(
     chdir: bool | None,
     server: str | None,
     client: str | None,
+    skip_server_check: bool,
     codesign_identity: str | None,
     output: Path,
 ) -> None:
@@ -113,6 +115,8 @@ def game(
         recipe = replace(recipe, codesign_identity=codesign_identity)
         folder = output / f"{recipe.name}-{program.current_platform()}"
         _build(recipe, folder)
+        if not skip_server_check:
+            _check_servers(recipe, folder)
         if recipe.changes_folder is None and not program.starts_in_data_folder(folder):
             click.echo("The game seems to locate its own data. If it opens relative paths, add --chdir.", err=True)
         if recipe.clients and not recipe.toolkit:
@@ -137,6 +141,20 @@ def _build(recipe: program.Recipe, folder: Path) -> None:
     click.echo(f"Building {recipe.name} for {program.current_platform()}. This takes about a minute.", err=True)
     for unlicensed in program.build(recipe, folder):
         click.echo(f"Warning: found no license for {unlicensed}. Add it before you ship.", err=True)
+
+
+def _check_servers(recipe: program.Recipe, folder: Path) -> None:
+    for server in recipe.servers:
+        module = program.server_module(server)
+        arguments = recipe.server_arguments.get(module)
+        if problem := server_check.find_problem(folder / program.executable_name(recipe), module, arguments or ()):
+            text = f"in the packed game, {Path(server).name} {problem}"
+            if arguments is not None:
+                raise program.PackError(
+                    f"{text}\nA missing file needs --data, and a module that is loaded by name needs an import "
+                    "statement. If the script cannot run on this computer, pass --skip-server-check."
+                )
+            click.echo(f"Warning: {text}\nIt ran without arguments, because they are not literals.", err=True)
 
 
 @contextmanager

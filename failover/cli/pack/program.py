@@ -13,14 +13,14 @@ import subprocess
 import sys
 import sysconfig
 import tempfile
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from importlib.util import find_spec
 from pathlib import Path
 
 import failover
 from failover.cli.pack import licenses, working_folder
-from failover.cli.pack.servers import find_arguments
+from failover.cli.pack.servers import Arguments, find_arguments
 from failover.hosting.children.command import Role, is_script, main_file, packed_name
 from failover.node.hosting import watchdog
 from failover.node.hosting.watchdog_command import PACKED_MARKER, WATCHDOG_ARGUMENT
@@ -165,6 +165,8 @@ class Recipe:
     """Modules that the program imports on demand. The build checks that they load."""
     servers: Sequence[Path | str] = ()
     """The scripts and modules that `share_hosting` runs."""
+    server_arguments: Mapping[str, Arguments] = field(default_factory=dict)
+    """By `server_module`, for the servers that the game's source names."""
     clients: Sequence[Path | str] = ()
     """The scripts that `launch` runs."""
     toolkit: str = ""
@@ -236,13 +238,15 @@ def game_recipe(
     name = name or package or script.stem
     if not re.fullmatch(r"\w[\w .-]*", name):
         raise PackError(f"the name may contain only letters, digits, spaces, '.', '-' and '_', got {name!r}")
+    servers = find_arguments(script.parent, "server")
     clients = find_arguments(script.parent, "client")
     recipe = Recipe(
         name=name,
         script=script,
         paths=[script.parents[1]] if package else [],
         modules=["failover.rooms", "failover.hosting", "segno"],
-        servers=_scripts(script, "server", server, find_arguments(script.parent, "server")),
+        servers=_scripts(script, "server", server, servers),
+        server_arguments={server_module(each): arguments for each, arguments in servers.items()},
         clients=_scripts(script, "client", client, clients),
         toolkit=next(filter(find_spec, TOOLKITS), "") if client or clients else "",
         packages=[package] if package else [],
@@ -254,7 +258,12 @@ def game_recipe(
     return _for_hexhold(recipe) if package == "demo_game" else recipe
 
 
-def _scripts(script: Path, role: Role, named: str | None, found: list[str]) -> list[Path | str]:
+def server_module(server: Path | str) -> str:
+    """Return the module under which a build has a server's script or module."""
+    return packed_name(str(server), "server") if is_script(str(server)) else str(server)
+
+
+def _scripts(script: Path, role: Role, named: str | None, found: Iterable[str]) -> list[Path | str]:
     """Return the script or module that the author has named, or else those in the game's source that exist."""
     scripts: list[Path | str] = []
     for name in filter(None, [named] if named else found):
@@ -329,7 +338,7 @@ def build(recipe: Recipe, folder: Path) -> list[str]:
             shutil.rmtree(folder)
         shutil.move(built, folder)
     _run(
-        [folder.absolute() / _executable_name(recipe), _IMPORTS_ARGUMENT],
+        [folder.absolute() / executable_name(recipe), _IMPORTS_ARGUMENT],
         folder,
         "the packed program cannot start",
     )
@@ -349,7 +358,8 @@ def _source_digests(recipe: Recipe, modules: dict[str, str]) -> dict[str, str]:
     return {name: file_digest(path).hex() for name, path in sorted(paths.items())}
 
 
-def _executable_name(recipe: Recipe) -> str:
+def executable_name(recipe: Recipe) -> str:
+    """Return the file name of the executable that has a console."""
     return f"{recipe.name}.exe" if sys.platform == "win32" else recipe.name
 
 

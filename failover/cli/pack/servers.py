@@ -9,23 +9,27 @@ from pathlib import Path
 from failover.hosting.children.command import Role, is_script
 from failover.hosting.client.command import INTERPRETERS, is_own_module
 
+Arguments = tuple[str, ...] | None
+"""What a game passes to its server script, or None if that is known only at run time."""
+
 DEPTH_MAX = 3
 _OPENING_FUNCTIONS = ("share_hosting", "open_hosting", "start_screen", "Launcher", "launch")
 _SKIPPED_FOLDERS = ("build", "dist", "node_modules", "site-packages")
 
 
-def find_arguments(folder: Path, role: Role) -> list[str]:
-    """Return the `server` or `client` arguments in a game's source files, as far as they are string literals.
+def find_arguments(folder: Path, role: Role) -> dict[str, Arguments]:
+    """Return the servers or the clients that a game's source names in string literals, with their arguments.
 
     Of a client's command, this returns only the script or the module, or "" if it has none.
     """
-    found: list[str] = []
+    found: dict[str, Arguments] = {}
     for path in _source_files(folder):
         with suppress(OSError, SyntaxError, ValueError):
             source = path.read_bytes()
             if any(name.encode() in source for name in _OPENING_FUNCTIONS):
-                found += _arguments_in(ast.parse(source), role, folder)
-    return list(dict.fromkeys(found))
+                for name, arguments in _arguments_in(ast.parse(source), role, folder):
+                    found.setdefault(name, arguments)
+    return found
 
 
 def _source_files(folder: Path) -> Iterator[Path]:
@@ -37,7 +41,7 @@ def _source_files(folder: Path) -> Iterator[Path]:
         yield from (Path(parent, each) for each in sorted(files) if each.endswith((".py", ".pyw")))
 
 
-def _arguments_in(module: ast.Module, role: Role, folder: Path) -> Iterator[str]:
+def _arguments_in(module: ast.Module, role: Role, folder: Path) -> Iterator[tuple[str, Arguments]]:
     constants = {}
     for statement in module.body:
         match statement:
@@ -50,17 +54,26 @@ def _arguments_in(module: ast.Module, role: Role, folder: Path) -> Iterator[str]
     def path_in(node: ast.expr) -> str:
         return "/".join(_strings_in(resolve(node)))  # as in `Path(__file__).parent / "server" / "main.py"`
 
+    def words_in(node: ast.expr) -> list[ast.expr]:
+        match node:
+            case ast.List(words) | ast.Tuple(words):
+                return [resolve(each) for each in words]
+            case ast.BinOp(ast.List(words) | ast.Tuple(words), ast.Add(), more):
+                return [*words, more]
+        return [node]
+
     for node in ast.walk(module):
         if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(_OPENING_FUNCTIONS):
             arguments = {each.arg: resolve(each.value) for each in node.keywords}
             if "server" not in arguments or role not in arguments:
                 continue
+            command = arguments[role]
             if role == "client":
-                command = arguments[role]
                 words = command.elts if isinstance(command, ast.List | ast.Tuple) else []
-                yield _find_python_program([path_in(each) for each in words], folder)
-            elif path := path_in(arguments[role]):
-                yield path
+                yield _find_python_program([path_in(each) for each in words], folder), None
+            elif (words := words_in(command)) and (path := path_in(words[0])):
+                literals = tuple(str(each.value) for each in words[1:] if isinstance(each, ast.Constant))
+                yield path, literals if len(literals) == len(words[1:]) else None
 
 
 def _find_python_program(words: list[str], folder: Path) -> str:

@@ -71,6 +71,7 @@ def test_a_packed_game_shows_its_window_and_replaces_an_unpacked_host(tmp_path):
 
 SOCKET_IO_SERVER = """
 import multiprocessing
+import sys
 
 import flask
 import flask_socketio
@@ -83,6 +84,7 @@ def double(number):
 
 
 if __name__ == "__main__":
+    assert sys.argv[1:] == ["--number", "21"]
     host = failover.hosting.attach()
     with multiprocessing.get_context("spawn").Pool(1) as pool:
         print("The worker says", pool.apply(double, [21]))
@@ -92,12 +94,14 @@ if __name__ == "__main__":
 
 
 def test_a_packed_game_runs_socket_io_a_worker_process_and_a_program_with_an_archive(tmp_path):
-    (tmp_path / "server.py").write_text(SOCKET_IO_SERVER)
-    launch = 'launch("org.example.web", server="server.py", client=["client", "Client on port {port}"])'
+    (tmp_path / "server.py").write_text(f"open({str(tmp_path / 'checked')!r}, 'w').close(){SOCKET_IO_SERVER}")
+    server = '["server.py", "--number", "21"]'
+    launch = f'launch("org.example.web", server={server}, client=["client", "Client on port {{port}}"])'
     (tmp_path / "play.py").write_text(f"from failover.ui import launch\n\n{launch}\n")
     client = Path(shutil.copy("/bin/echo", tmp_path / "client"))
     client.write_bytes(client.read_bytes() + b"an appended archive")
     folder = pack_and_unpack(tmp_path, "play.py", "--data", "client")
+    assert (tmp_path / "checked").exists()
     assert (folder / "_internal" / "client").read_bytes() == client.read_bytes()
     with Program(folder / "play", env=environment_without_python(tmp_path / "friend")) as ada:
         ada.type("Ada", "")

@@ -28,6 +28,28 @@ def test_a_script_is_found_in_any_of_the_game_files(tmp_path, source):
     assert game_recipe(str(tmp_path / "main.py"), None, []).servers == [(tmp_path / "net" / "main.py").resolve()]
 
 
+@pytest.mark.parametrize(
+    ("server", "arguments"),
+    [
+        ('"server.py"', ()),
+        ('["server.py", "--map", "big.py"]', ("--map", "big.py")),
+        ('(Path(__file__).parent / "server.py", "--size", SIZE)', ("--size", "10")),
+        ("SERVER", ("-v",)),
+        ('["server.py", "--size", str(size)]', None),
+        ('["server.py", f"--size={size}"]', None),
+        ('["server.py", *sys.argv[1:]]', None),
+        ('["server.py"] + sys.argv[1:]', None),
+    ],
+)
+def test_a_script_is_found_in_a_list_with_its_literal_arguments(tmp_path, server, arguments):
+    (tmp_path / "server.py").touch()
+    script = tmp_path / "play.py"
+    script.write_text(f'SIZE = "10"\nSERVER = ["server.py", "-v"]\nstart_screen("id", server={server})')
+    recipe = game_recipe(str(script), None, [])
+    assert recipe.servers == [(tmp_path / "server.py").resolve()]
+    assert recipe.server_arguments == {"failover_server_server": arguments}
+
+
 def test_the_author_can_name_the_server(tmp_path):
     script = tmp_path / "main.py"
     script.write_text('share_hosting("id", server=choose())')
@@ -76,7 +98,7 @@ def test_two_modules_of_the_same_name_are_refused(tmp_path):
 @pytest.mark.parametrize("interpreter", ['"python"', 'sys.executable, "-u"'])
 def test_a_client_that_is_a_module_is_found(tmp_path, interpreter):
     write_launched_game(tmp_path, f'[{interpreter}, "-m", "ui.main", "{{port}}"]')
-    assert find_arguments(tmp_path, "client") == ["ui.main"]
+    assert list(find_arguments(tmp_path, "client")) == ["ui.main"]
 
 
 def write_launched_game(folder, client):
