@@ -15,6 +15,7 @@ MANUAL = sorted({ROOT / "README.md", *DOCS.rglob("*.md")} - GENERATED - set(DOCS
 SAMPLES = {
     "system/shipping/games.py": {"engines/godot": 1, "engines/node": 1, "engines/unity": 1},
     "system/ui/test_screens_guide.py": {"screens": 4},
+    "system/ui/test_reconnecting_client.py": {"hosting/reconnecting-client": 1},
     "system/browser/test_launch_guide.py": {"hosting/launch": 2},
     "system/browser/test_guest_manual.py": {"rooms/phones": 4},
     "system/processes/test_low_level_tutorial.py": {"low-level/tutorial": 3},
