@@ -3,7 +3,7 @@
 import math
 import re
 from collections import deque
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -45,6 +45,7 @@ HostingEvent = (
     | HostChanged
     | HostUnavailable
     | rooms.PlayerChanged
+    | rooms.PhaseChanged
     | rooms.Paused
     | rooms.Resumed
     | rooms.Split
@@ -213,10 +214,7 @@ class Hosting:
 
         The reply completes once there is a new host. If that fails, `MoveRejected` gives the reason.
         """
-        role = self._role
-        reply: Reply[None] = Reply(worker=role.link.callbacks)
-        role.link.spawn("restart_server", lambda member: request_restart(role.link, role.locator), reply)
-        return reply
+        return self._spawn("restart_server", lambda: request_restart(self._role.link, self._role.locator))
 
     @cached_property  # unlike a property, this lets a program assign an `address` of its own
     def address(self) -> tuple[str, int]:
@@ -272,6 +270,9 @@ class Hosting:
         the previous server has failed, that a computer cannot take over, or that the connection is too slow for
         the game. With `server`, a long wait or a doubtful server adds the choice "restart", which calls
         `restart_server`. Once `has_ended` is true, it has the text of `ServerHost.end`.
+
+        After `end(..., rematch=True)`, it has that text, with the choices "again" and "quit". It then describes
+        the lobby, where one player has the choice "start". `PhaseChanged` announces each of these prompts.
         """
         if self._room.is_closed:
             return self._room.prompt
@@ -334,7 +335,10 @@ class Hosting:
         return False
 
     def kick(self, player: str) -> Reply[None]:
-        """Remove a player, given a name or a `player_id`. Only the first connected item of `computers` may."""
+        """Remove a player, given a name or a `player_id`. Only the owner may, whom the overlay marks.
+
+        With `server`, that is the connected player with the lowest seat. In a lobby, those who wait come first.
+        """
         by_id = {self._role.link.player_id_of(each.id): each for each in self._room.players}
         return self._room.kick(by_id.get(player, player))
 
@@ -358,12 +362,18 @@ class Hosting:
     def __exit__(self, *_: object) -> None:
         self.close()
 
+    def _spawn(self, name: str, task: Callable[[], Awaitable[None]]) -> Reply[None]:
+        reply: Reply[None] = Reply(worker=self._role.link.callbacks)
+        self._role.link.spawn(name, lambda member: task(), reply)
+        return reply
+
     def _is_over(self) -> bool:
         """Return whether the next poll has the last events, if any."""
         return self._room.is_closed
 
     def _poll_room(self) -> list[HostingEvent]:
         events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
+        events = [each for each in events if not isinstance(each, rooms.PhaseChanged)]  # a save starts that match
         return [each for each in events if each != rooms.EventsMissed()]  # there is no `GameEvent`
 
     def _restart_choices(self) -> list[Choice[Reply[None]]]:

@@ -2,6 +2,7 @@
 
 import socket
 import sys
+import zlib
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
@@ -32,11 +33,13 @@ class PortPair:
         self.udp.close()
 
 
-def bind_pair(port: int) -> PortPair:
-    """Bind a loopback port for both protocols, or raise OSError."""
+def bind_pair(port: int, *, reuses: bool = False) -> PortPair:
+    """Bind a loopback port for both protocols, or raise OSError. `reuses` ignores connections in TIME_WAIT."""
     with ExitStack() as stack:
         tcp = stack.enter_context(socket.socket())
         udp = stack.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        if reuses and sys.platform != "win32":  # Windows does so anyway, and this option would share the port
+            tcp.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         for each in (tcp, udp):
             if sys.platform == "win32":
                 each.setsockopt(socket.SOL_SOCKET, socket.SO_EXCLUSIVEADDRUSE, 1)
@@ -60,6 +63,14 @@ def bind_random_pair(
             with suppress(OSError):
                 return bind_pair(port)
     raise OSError(f"no loopback port from {ports[0]} to {ports[-1]} is free")
+
+
+def bind_usual_pair(key: str, entropy: Callable[[int], bytes]) -> PortPair:
+    """Bind the same port for the same key if it is free, and otherwise a random one."""
+    digest = zlib.crc32(key.encode(errors="replace"))
+    with suppress(OSError):
+        return bind_pair(LISTENING_PORTS[digest % len(LISTENING_PORTS)], reuses=True)
+    return bind_random_pair(entropy)
 
 
 def waiting_datagrams(udp: socket.socket) -> Iterator[tuple[bytes, tuple[str, int]]]:

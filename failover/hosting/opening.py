@@ -15,11 +15,12 @@ from failover.hosting.children.command import find_command
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.handle import Hosting
 from failover.hosting.player.handle import ScriptHosting
-from failover.hosting.player.supervisor import Supervisor
+from failover.hosting.player.supervisor import Launch, Setup, Supervisor
 from failover.hosting.role import HostRole
+from failover.hosting.server_options import encode_options
 from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
 from failover.rooms import Room, SavedRoom, is_tryout, list_rooms, saved_rooms
-from failover.rooms.own_server import game_class, open_async, open_in_thread, server_options
+from failover.rooms.own_server import game_class, open_async, open_in_thread, rooms_folder, session_options
 from failover.util.loop_thread import CTRL_C_POLL_S
 from failover.worlds import OpaqueCodec, WorldCodec
 from failover.worlds.declarations import RoomClock
@@ -35,7 +36,8 @@ def share_hosting(
     name: str = "Player",
     code: str | SavedRoom | None = None,
     listed: bool = False,
-    server: str | os.PathLike[str] | None = None,
+    server: str | os.PathLike[str] | Sequence[str | os.PathLike[str]] | None = None,
+    server_options: dict[str, Any] | None = None,
     origins: Sequence[str] = (),
     state_types: Sequence[object] = (),
     version: int = 1,
@@ -59,7 +61,10 @@ def share_hosting(
         server: A script beside the main one, such as "server.py", or the name of a module. The library runs it on
             the host, and carries the traffic between `Hosting.address` and it. The script calls `attach`, which
             then takes `state_types` and `migrate`. The call returns once a client can connect, or `prompt`
-            explains why not. Raise `version` when you add this to a released game.
+            explains why not. Raise `version` when you add this to a released game. A list, such as
+            ["server.py", "--verbose"], adds arguments, which apply only on this computer.
+        server_options: With `server`, the creator's choices, as in {"size": 10}. They must be plain data of up to
+            10 kB. A new game saves them, and every server reads them as `ServerHost.options`.
         origins: With `server`, the web pages that may connect to `Hosting.address`, as in
             ["https://example.org"]. Pages from this computer's loopback addresses always may.
         state_types: The modules and classes of which the world consists; see `Game.state_types`. With `server`,
@@ -84,6 +89,7 @@ def share_hosting(
         code=code,
         listed=listed,
         server=server,
+        server_options=server_options,
         origins=origins,
         state_types=state_types,
         version=version,
@@ -141,6 +147,7 @@ class _Opening:
         code: str | SavedRoom | None,
         listed: bool,
         server: object,
+        server_options: object,
         origins: object,
         state_types: Sequence[object],
         version: int,
@@ -161,6 +168,7 @@ class _Opening:
         if is_tryout():
             poll_timeout_s = math.inf  # for breakpoints
         game = game_class(game_id, version=version, migrate=migrate, **attributes)
+        launch: Launch | None = options.pop("_launch", None)
         surroundings = options.get("surroundings") or Surroundings()
         self._fitness = fitness
         self._keeper = Keeper(caller, state_types, version, migrate, surroundings.clock)
@@ -169,19 +177,23 @@ class _Opening:
         codec: WorldCodec = self._keeper.codec
         if server is not None:
             codec = OpaqueCodec(codec.model)
-            self.supervisor = Supervisor(
-                self._role,
-                find_command(server),
-                codec,
-                checked_origins(origins),
-                poll_timeout_s,
-                surroundings.entropy,
+            player = code.name if isinstance(code, SavedRoom) else str(name)
+            setup = Setup(
+                command=find_command(server),
+                origins=checked_origins(origins),
+                options=encode_options(server_options),
+                freeze_timeout_s=poll_timeout_s,
+                port_key=f"{rooms_folder()} {game_id} {player.strip().casefold()}",
+                launch=launch,
             )
+            self.supervisor = Supervisor(self._role, setup, codec, surroundings.entropy)
+        elif server_options is not None:
+            raise UsageError("server_options applies only together with server; put your choices into the world")
         elif origins:
             raise UsageError("origins applies only together with server; your own sockets must check the Origin")
         own_server = self.supervisor or Coordinator(self._role)
         network = options | {"fitness": self._rate_fitness}
-        self.options = server_options(
+        self.options = session_options(
             game,
             own_server,
             codec,

@@ -33,12 +33,10 @@ class PhaseChanged(_WithText):
     """
 
     phase: str
-    """The new phase: "playing" or "over"."""
+    """The new phase: "playing" or "over". With a server script, it is "over" or "lobby"."""
 
     def __str__(self) -> str:
-        if self.phase == "playing":
-            return self._text or "The match has started."
-        return "The match is over."
+        return self._text or ("The match has started." if self.phase == "playing" else "The match is over.")
 
 
 @dataclass(frozen=True)

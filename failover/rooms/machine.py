@@ -29,7 +29,7 @@ from failover.rooms.protocol.delta import patch_untrusted
 from failover.rooms.protocol.event_log import EventLog
 from failover.rooms.protocol.play import count_accepted, holds_move, is_play
 from failover.rooms.protocol.state import RoomState
-from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION
+from failover.rooms.protocol.versions import CHANGES_VERSION, PROTOCOL_VERSION, SCRIPT_LEVEL
 from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.rules.calls import OnBug, log_bug
 from failover.rooms.rules.migration import dropped_by_host
@@ -58,6 +58,7 @@ class RoomMachine:
         self._game = schema.game
         self.application_id = self._game.id
         self.oldest_version = self._game.version
+        self.cluster_level_min = SCRIPT_LEVEL if schema.has_script else 0
         self._converter = RoomConverter()
         self.legacy = LegacyReferee(schema, on_bug)
 

@@ -3,8 +3,8 @@
 That package imports only two other private names, which a server script needs without the rest of a room:
 `TYPE_CODECS` and `compare_constants`.
 
-A game with its own server is a room whose state is the saved world, and whose rules do nothing. Its match starts
-with the first save. The room supplies the seats, the saved games and the handling of pauses and splits.
+A game with its own server is a room whose state is the saved world, and whose rules do nothing. Its first match
+starts with the first save. The room supplies the seats, the saved games and the handling of pauses and splits.
 """
 
 import enum
@@ -21,13 +21,15 @@ import trio
 from failover import Host, Member, MemberId, Settings, UsageError, WrongVersion
 from failover.encoding.displayed_text import displayed_title
 from failover.node.recovery.pauses.outage_watch import check_delay
-from failover.rooms.game import Game, GameContext, Player
+from failover.rooms.game import Game, GameContext, InvalidMove, Player
+from failover.rooms.host import gathering
 from failover.rooms.host.proposer import Proposer
 from failover.rooms.opening import open_async, open_in_thread, room_options
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.player.live import SAVES_SLOW, THREAD_CRASHED
 from failover.rooms.player.notifier import CALLBACK_WORKER
-from failover.rooms.protocol.commands import TICK_S, Tick
+from failover.rooms.player.requests import send_command
+from failover.rooms.protocol.commands import TICK_S, PlayAgain, StartServer, Tick
 from failover.rooms.protocol.play import SAVE_RECORD
 from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX
@@ -38,13 +40,15 @@ from failover.rooms.rules.schema import PEOPLE_MAX, Schema, check_version
 from failover.rooms.saved import SavedRoom, rooms_folder
 from failover.rooms.session.options import Extension, RoomOptions
 from failover.state.application import APPLICATION_ID_SIZE_MAX, checked_application_id
-from failover.worlds import OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
+from failover.worlds import NO_WORLD, OpaqueCodec, SavedWorld, WorkingCopy, WorldCodec
 from failover.worlds.declarations import RoomClock
 
 __all__ = [
+    "PEOPLE_MAX",
     "PROBLEM_SIZE_MAX",
     "Ability",
     "OwnServer",
+    "RoomState",
     "ServerLink",
     "Status",
     "WorldLog",
@@ -52,7 +56,7 @@ __all__ = [
     "open_async",
     "open_in_thread",
     "rooms_folder",
-    "server_options",
+    "session_options",
 ]
 
 
@@ -91,6 +95,7 @@ class ServerLink:
     def __init__(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
         self.member: Member[Any] = member
         self.name = link.name
+        self.max_players = options.schema.game.max_players
         self.bind: str = options.network.get("bind", "::")
         self.callbacks = CALLBACK_WORKER.get()
         """Runs the program's callbacks, unless the room is in the program's own trio loop."""
@@ -122,6 +127,16 @@ class ServerLink:
     def people(self) -> list[Player]:
         """Everyone who has a seat, connected or not."""
         return self._member.state.room.people
+
+    @property
+    def room(self) -> RoomState:
+        """The latest room that this member has applied. Until `is_entered`, it may be long out of date."""
+        return self._member.state.room
+
+    @property
+    def is_entered(self) -> bool:
+        """See `LinkState.ENTERED`."""
+        return self._link.state is LinkState.ENTERED
 
     @property
     def world(self) -> bytes | None:
@@ -181,15 +196,24 @@ class ServerLink:
         return self._member.state.room.player_id_of(member)
 
     async def watch_roster(self, on_change: Callable[[], None]) -> NoReturn:
-        """Call a function now, and whenever `people`, `server_id`, `server_failure` or `ending` has changed."""
+        """Call a function now, and whenever the players, the match, the server or `ending` has changed."""
         reported = None
         while True:
             room = self._member.state.room
-            roster = room.players, room.server_id, room.server_failure, self.ending
+            roster = room.players, room.script, room.server_id, room.server_failure, self.ending, self.is_entered
             if roster != reported:
                 reported = roster
                 on_change()
             await self._link.notifier.changed.wait()
+
+    async def play_again(self, match: int) -> None:
+        """See `PlayAgain`."""
+        await send_command(self._member, PlayAgain(match))
+
+    async def start_match(self, match: int) -> None:
+        """See `StartServer`. Raises InvalidMove if another player has become the owner."""
+        if error := (await send_command(self._member, StartServer(match))).error:
+            raise InvalidMove(error)
 
     def iterate_events[T](
         self, take: Callable[[], list[T]], is_closed: Callable[[], bool], unread: deque[T]
@@ -280,6 +304,27 @@ class WorldLog:
         """Replace the world. If that changes it, this counts as play."""
         await self._proposer.commit_edit(partial(self._with_world, world), SAVE_RECORD)
 
+    async def open_script_game(self, options: bytes, *, has_lobby: bool) -> None:
+        """Give the room its `ScriptState`. A new room also gets a world that only a script can read."""
+
+        def edit(room: RoomState) -> RoomState:
+            if room.match:
+                return gathering.open_game(room, options, has_lobby=False)
+            room = gathering.open_game(self._with_world(NO_WORLD, room), options, has_lobby=has_lobby)
+            return gathering.start_if_full(room, self._proposer.schema.game.max_players)
+
+        await self._proposer.commit_edit(edit)
+
+    async def end_match(self, match: int, result: str) -> None:
+        """Advance the match and clear the world, in one entry. This counts as play."""
+
+        def edit(room: RoomState) -> RoomState:
+            if room.match != match:
+                return room
+            return gathering.end_match(self._with_world(NO_WORLD, room), result)
+
+        await self._proposer.commit_edit(edit, SAVE_RECORD)
+
     async def set_server(self, server_id: bytes, failure: str, constants: bytes = b"") -> None:
         """Replace `ServerLink.server_id` and `server_failure`. Any `constants` last until the next save."""
         update = partial(replace, server_id=server_id, server_failure=failure)
@@ -294,9 +339,9 @@ class WorldLog:
         await self._proposer.commit(Tick())
 
     def _with_world(self, world: bytes, room: RoomState) -> RoomState:
-        if world == room.game:
+        if world == room.game or room.is_gathering:
             return room
-        return self._proposer.schema.with_state(room, world).with_fields(phase="playing", match=1)
+        return self._proposer.schema.with_state(room, world).with_fields(phase="playing", match=room.match or 1)
 
 
 class OwnServer(Extension, ABC):
@@ -401,7 +446,7 @@ def game_class(
     return type("HostedGame", (_HostedGame,), attributes)
 
 
-def server_options(
+def session_options(
     game: type[Game[Any]],
     server: OwnServer,
     codec: WorldCodec,
@@ -414,6 +459,7 @@ def server_options(
 ) -> RoomOptions:
     """Return the argument for `open_in_thread` or `open_async`. See `Schema` and `create_room`."""
     schema = _HostedSchema(game, codec=codec, explain_misfit=explain_misfit)
+    schema.has_script = isinstance(codec, OpaqueCodec)
     schema.shows_world = any(isinstance(each, RoomClock) for each in codec.model.entries or ())  # its time
     options = room_options(schema, code, name=name, listed=listed, plays=True, network=network)
     return replace(options, extension=server)

@@ -156,7 +156,7 @@ _HELP = """\
   /ticket     Show a long invitation, for friends whom the code does not reach.{}
   Press Ctrl+C to quit."""
 _RESTART_HELP = "\n  /restart    Restart a server that is stuck. Every player loses whatever it has not saved."
-_SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", *HINTS)]
+_SOMETIMES_AVAILABLE = [f"/{name}" for name in ("wait", "alone", "keep", "rejoin", "again", *HINTS)]
 
 
 def _call_later(delay_s: float, function: Callable[..., None], *arguments: object) -> None:

@@ -2,12 +2,15 @@
 
 import ctypes
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
 from failover import UsageError
 from failover.hosting import Hosting
 from failover.hosting.client.runner import LaunchedClient, Permission, has_plain_input
+from failover.hosting.player.handle import ScriptHosting
+from failover.hosting.player.matches import Lobby
 from failover.rooms import is_tryout
 from failover.ui.console import Console, keyboard, write
 from failover.ui.shared_input import SharedInput
@@ -61,12 +64,10 @@ class TerminalScreens:
                 ctypes.windll.user32.MessageBoxW(None, NO_SCREENS, title, 0)
             raise UsageError(NO_SCREENS)
         self._title = title
-        self._hosting: Hosting
+        self._hosting: ScriptHosting
         self._console: _SharedConsole
-        self._is_interactive = sys.stdin.isatty()
-        self.asks_on_interrupt = self._is_interactive
-        self._is_inviting = False
-        """Whether the client is held back, because it might clear the code off the screen."""
+        self.is_interactive = sys.stdin.isatty()
+        self.asks_on_interrupt = self.is_interactive
         if has_program and has_plain_input():
             with suppress(OSError):  # the stream has no descriptor
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
@@ -74,37 +75,37 @@ class TerminalScreens:
     def start_screen(self, game: str, **options: Any) -> Hosting:
         return start_screen(game, title=self._title, **options)
 
-    def add_overlay(self, hosting: Hosting, url: str) -> None:
+    def add_overlay(self, hosting: ScriptHosting, url: Callable[[], str] | None) -> None:
         self._set_reading(False)
         self._hosting = hosting
         self._console = _SharedConsole(hosting)
         if url:
-            write(f"The game is in your browser, at {url}. To quit, press Ctrl+C here.")
+            write(f"The game is in your browser, at {url()}. To quit, press Ctrl+C here.")
+        elif isinstance(hosting.intermission, Lobby) and self.is_interactive:
+            write("Until the match starts, you can type /players, /ticket and /kick. Type /help to learn more.")
         elif len(hosting.computers) == 1 and not is_tryout():
             state = self._console.model.state(with_players=False)
             if state.code and not state.needs_ticket:  # `/ticket` cannot be typed later
                 write(f"If the code fails on this network, try this ticket: {hosting.ticket}")
-            self._is_inviting = self._is_interactive and keyboard.shared is not None
-        if self._is_inviting:
-            write("The game opens when another player has joined, or when you press Enter.")
 
     def update(self, client: LaunchedClient | None) -> bool:
         is_running = client is not None and client.is_running
         self._console.set_covered(is_running)
         is_asking = self._console.is_asking
-        if self._is_inviting:
-            self._is_inviting = len(self._hosting.computers) <= 1 and not self._console.take_lines()
-        is_asking |= self._is_inviting
+        intermission = self._hosting.intermission
+        is_in_lobby = isinstance(intermission, Lobby)
+        if isinstance(intermission, Lobby):  # piped lines are meant for the client, unless it needs a /start first
+            is_asking |= self.is_interactive or intermission.can_start
         if client is not None:
             if not is_asking:
                 self._set_reading(False)
-            client.permit(Permission.NOTHING if is_asking else Permission.RUN)
+            client.permit(Permission.NOTHING if is_asking or is_in_lobby else Permission.RUN)
             self._set_reading(is_asking and not is_running)
-        if self._console.has_input_ended and (self._is_interactive or (client and client.offer)):
+        if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:
             return True
-        if sys.platform == "win32" and self._is_interactive:  # a double-clicked game's console closes with it
+        if sys.platform == "win32" and self.is_interactive:  # a double-clicked game's console closes with it
             self._set_reading(True)
             with suppress(EOFError):
                 keyboard.ask("Press Enter to quit.")

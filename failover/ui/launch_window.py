@@ -4,14 +4,16 @@ import math
 import os
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 from importlib import import_module
 from typing import Any, Protocol
 
 from failover.hosting import Hosting
 from failover.hosting.client.command import open_page
 from failover.hosting.client.runner import LaunchedClient, Permission
+from failover.hosting.player.handle import ScriptHosting
+from failover.hosting.player.matches import Lobby
 from failover.logs import player_logger
 from failover.ui.layout import Button
 from failover.ui.overlay_view import OverlayView, tryout_name
@@ -64,20 +66,21 @@ class WindowScreens:
         self.start_screen = window.start_screen
         self.close = window.close
         self.asks_on_interrupt = False
+        self.is_interactive = True
         self._window = window
         self._title = title
-        self._hosting: Hosting
+        self._hosting: ScriptHosting
         self._situation: object = None
         """Identifies the urgent prompt, apart from its countdown."""
         self._raise_at = math.inf
 
-    def add_overlay(self, hosting: Hosting, url: str) -> None:
+    def add_overlay(self, hosting: ScriptHosting, url: Callable[[], str] | None) -> None:
         self._hosting = hosting
         name = tryout_name(hosting)
         view = self._window.add_overlay(hosting, f"{self._title} · {name}" if name else self._title)
-        place = f"is in your browser, at {url}" if url else "runs beside this window"
+        place = f"is in your browser, at {url()}" if url else "runs beside this window"
         view.caption = f"The game {place}. Closing this window quits it."
-        view.actions = (Button("browser", "Open the page again", partial(open_page, url)),) if url else ()
+        view.actions = (Button("browser", "Open the page again", lambda: open_page(url())),) if url else ()
 
     def update(self, client: LaunchedClient | None) -> bool:
         prompt = self._hosting.prompt
@@ -90,6 +93,8 @@ class WindowScreens:
         if now >= self._raise_at:
             self._raise_at = math.inf
             self._window.raise_to_front()
-        if client is not None:
+        if client is not None and isinstance(self._hosting.intermission, Lobby):
+            client.permit(Permission.NOTHING)
+        elif client is not None:
             client.permit(Permission.CONTINUE if urgent and urgent.choices else Permission.RUN)
         return self._window.show_frame()

@@ -10,6 +10,7 @@ from typing import Any, Literal
 from failover import Epoch, HostChanged, MemberId, Prompt, fingerprint
 from failover.hosting import Hosting
 from failover.hosting.player.handle import ScriptHosting
+from failover.hosting.player.matches import Lobby
 from failover.rooms import (
     Computer,
     EventsMissed,
@@ -124,7 +125,7 @@ class OverlayState:
     game, or that port mapping has failed.
     """
     restart: Callable[[], object] | None = field(default=None, compare=False, repr=False)
-    """`Hosting.restart_server`, or None if the game has no server of its own, or is over."""
+    """`Hosting.restart_server`, or None if the game has no server of its own, or no match is running."""
 
 
 class OverlayModel:
@@ -177,7 +178,9 @@ class OverlayModel:
         Listing the players takes most of the time. With `with_players=False`, only a lobby lists them.
         """
         game = self._game
-        prompt = game.prompt
+        intermission = game.intermission if isinstance(game, ScriptHosting) else None
+        lobby = intermission if isinstance(intermission, Lobby) and self._lobby else None
+        prompt = game.prompt_beside_lobby if isinstance(game, ScriptHosting) and lobby else game.prompt
         invitation = self._link.invitation
         crash_warning = self._link.crash_warning.text
         code = self._short_code()
@@ -186,12 +189,18 @@ class OverlayModel:
         if isinstance(game, Room) and self._shows_lobby(game):
             lobby_text = _describe_lobby(game)
             lobby_actions = self._lobby_actions(game)
+        elif isinstance(game, ScriptHosting) and lobby:
+            lobby_text = lobby.text
+            start = LobbyAction("start", "Start the match", partial(game.start_match, lobby))
+            lobby_actions = (start,) if lobby.can_start else ()
         players: tuple[PlayerRow, ...] = ()
         if with_players or lobby_text:
             next_host = "" if crash_warning else game.next_host_name  # no computer may be able to take over
             players = _room_rows(game, next_host) if isinstance(game, Room) else _hosting_rows(game, next_host)
+        if lobby is not None:
+            players = tuple(replace(each, is_ready=each.id in lobby.waiting) for each in players)
         has_ended = isinstance(game, Hosting) and game.has_ended
-        is_over = has_ended or game.is_closed
+        has_server = not (has_ended or game.is_closed or intermission)
         return OverlayState(
             code=code,
             ticket=game.ticket,
@@ -208,7 +217,7 @@ class OverlayModel:
             needs_ticket=invitation.needs_ticket,
             is_alone=invitation.is_alone,
             warning=crash_warning or invitation.mapping_problem,
-            restart=game.restart_server if isinstance(game, Hosting) and not is_over else None,
+            restart=game.restart_server if isinstance(game, Hosting) and has_server else None,
         )
 
     def _reach_text(self) -> str:
@@ -369,10 +378,10 @@ def _room_rows(room: Room[Any, Any, Any], next_host_name: str) -> tuple[PlayerRo
 
 
 def _hosting_rows(hosting: Hosting, next_host_name: str) -> tuple[PlayerRow, ...]:
-    computers = hosting.computers
-    owner_id = next((each.player_id for each in computers if each.is_connected), "")
+    room = hosting._role.link.published
+    owner_id = next((room.player_id_of(each.id) for each in room.people if each.is_owner), "")
     rows = []
-    for computer in computers:
+    for computer in hosting.computers:
         row = _computer_row(computer, hosting.player_id, next_host_name)
         if row.id == owner_id:
             row = replace(row, notes=(*row.notes, "Owner"))

@@ -9,10 +9,11 @@ A dialog can appear while the player is busy with the game, so two rules keep th
 
 import math
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from typing import Any, Literal, get_args
 
-from failover import Prompt, UsageError
+from failover import Choice, Prompt, UsageError
 from failover.rooms import Room, is_tryout
 from failover.ui.launcher import OpenGame
 from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
@@ -291,6 +292,8 @@ class OverlayView(Screen):
             heading = "The game has ended"
         elif self._state.is_closed:
             heading = "You are no longer in the game"
+        elif prompt.find("again"):
+            heading = "The match is over"
         elif any(map(prompt.find, ("keep", "rejoin", "reopen", RESTART))):
             heading = "Choose how to continue"
         else:
@@ -298,13 +301,17 @@ class OverlayView(Screen):
         card.append_heading(heading, theme.warning)
         if prompt.text != f"{heading}.":
             card.append_paragraph(prompt.text, theme.text)
-        self._append_choices(card, prompt)
+        self._append_choices(card, replace(prompt, choices=tuple(map(self._also_quitting, prompt.choices))))
         if self._state.is_closed:
             card.y += GAP
             card.append_buttons([self._guarded(Button("quit", "Quit", self._toolkit.quit))])
         if prompt.choices or self._state.is_closed:
             self._append_key_hint(card)
         return card.finish(border=theme.warning)
+
+    def _also_quitting(self, choice: Choice[Any]) -> Choice[Any]:
+        """The game's own loop must end too, and it may not check `is_closed`."""
+        return replace(choice, _on_choice=lambda _: self._toolkit.quit()) if choice.name == "quit" else choice
 
     def _append_key_hint(self, card: CardBuilder) -> None:
         key = self._key.upper()
@@ -332,7 +339,8 @@ class OverlayView(Screen):
         buttons = []
         for action in self._state.lobby_actions:
             name = "ready" if action.name == "unready" else action.name  # the button stays selected
-            button = Button(name, action.label, action.run, is_main=action.name == "ready")
+            is_main = action.name == "ready" or (action.name == "start" and len(self._state.lobby_actions) == 1)
+            button = Button(name, action.label, action.run, is_main=is_main)
             buttons.append(self._guarded(button) if name == "start" else button)  # it appears where Ready was
         card.append_buttons(buttons)
 

@@ -8,6 +8,7 @@ from typing import Literal
 
 from failover import BadSettings, FailoverError, ListedGame, Prompt, Unreachable, UsageError
 from failover.hosting import Hosting
+from failover.hosting.player.handle import ScriptHosting
 from failover.logs import player_logger
 from failover.rooms import MoveRejected, Reply, SavedRoom
 from failover.rooms.codes import is_same_name
@@ -133,8 +134,11 @@ class StartModel:
             self._list_saved()
             return None
         prompt = game.prompt if self._launcher.has_server else None
+        if isinstance(game, ScriptHosting) and game.is_launched and game.intermission:
+            prompt = None  # the overlay has the lobby
         if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
-            self.prompt = replace(prompt, text=f"{prompt.text} {self._rejection}".strip())
+            choices = tuple(each for each in prompt.choices if each.name != "quit")  # `cancel` does that
+            self.prompt = replace(prompt, text=f"{prompt.text} {self._rejection}".strip(), choices=choices)
             self.has_ended = isinstance(game, Hosting) and game.has_ended
             room_of(game)._divert_printing(self._on_unread)
             if room_of(game).is_closed:  # `Hosting.is_closed` would need a poll

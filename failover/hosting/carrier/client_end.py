@@ -15,7 +15,7 @@ from failover.hosting.carrier.origins import FORBIDDEN, OriginCheck
 from failover.hosting.carrier.packets import Frame, Kind
 from failover.hosting.carrier.pipe import CONNECTIONS_MAX, Pipe
 from failover.hosting.carrier.tunnel import Tunnel
-from failover.hosting.loopback import LOOPBACK, READ_SIZE, bind_random_pair, waiting_datagrams
+from failover.hosting.loopback import LOOPBACK, READ_SIZE, PortPair, waiting_datagrams
 from failover.logs import player_logger
 from failover.net.rate_limit import TokenBucket
 from failover.util.signals import Signal
@@ -50,8 +50,8 @@ class ClientEnd:
     A new connection waits until a server has accepted it, and then belongs to that server.
     """
 
-    def __init__(self, origins: Collection[str], entropy: Callable[[int], bytes]) -> None:
-        self._pair = bind_random_pair(entropy)
+    def __init__(self, origins: Collection[str], pair: PortPair) -> None:
+        self._pair = pair
         self._pair.tcp.listen(socket.SOMAXCONN)
         self.address = LOOPBACK, self._pair.port
         self.tunnel: Tunnel | None = None
@@ -59,6 +59,8 @@ class ClientEnd:
         """When the current server last refused a connection, unless it has accepted one since."""
         self.contact_count = 0
         """How many connections the current server has accepted, plus the datagrams that it has sent."""
+        self.call_count = 0
+        """How often the client has tried to connect by TCP."""
         self.on_accepted: Callable[[Pipe], None] = lambda pipe: None
         self._origins = origins
         self._is_turning_away = False
@@ -90,6 +92,10 @@ class ClientEnd:
         self._is_turning_away = True
         self._changed.notify()
 
+    def expect_server(self) -> None:
+        """Undo `turn_away`, so that new connections wait for the next tunnel."""
+        self._is_turning_away = False
+
     async def run(self) -> None:
         """Carry the client's traffic until canceled, and then release the address."""
         try:
@@ -110,6 +116,7 @@ class ClientEnd:
             with suppress(OSError):  # the caller has given up, or this process has too many files
                 sock, caller = self._pair.tcp.accept()
                 if self._admit(caller):
+                    self.call_count += 1
                     self._connection_count += 1
                     nursery.start_soon(self._carry, sock)
                 else:

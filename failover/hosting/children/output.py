@@ -4,6 +4,8 @@ The player's stream is       The script's output goes to
 a terminal, pipe or file     the same one, which the script inherits
 an object, as in IDLE        that object, through a pipe
 missing, as under pythonw    `FILE_NAME` in the folder of the saved games, through a pipe
+
+A client of `launch` shares the player's terminal. While it runs, the server's output goes to the file instead.
 """
 
 import codecs
@@ -12,8 +14,9 @@ import logging
 import os
 import sys
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
 from typing import Any
 
 from failover.logs import player_logger
@@ -27,15 +30,21 @@ PIPE_ENCODING = "utf-8:backslashreplace"
 
 
 @contextmanager
-def open_pipes() -> Iterator[dict[str, Any]]:
-    """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit."""
+def open_pipes(is_terminal_taken: Callable[[], bool] | None = None) -> Iterator[dict[str, Any]]:
+    """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit.
+
+    Args:
+        is_terminal_taken: If a client may take the terminal, returns whether it has it now.
+    """
     with ExitStack() as stack:
         writers = {}
         for name in ("stdout", "stderr"):
-            if not _is_inheritable(name):
+            is_diverted = is_terminal_taken if _is_inheritable(name) else lambda: False
+            if is_diverted is not None:
                 reader, writers[name] = os.pipe()
                 stack.callback(os.close, writers[name])
-                threading.Thread(target=_forward, args=[reader, name], name="failover output", daemon=True).start()
+                arguments = [reader, name, is_diverted]
+                threading.Thread(target=_forward, args=arguments, name="failover output", daemon=True).start()
         yield writers
 
 
@@ -55,11 +64,14 @@ def _is_inheritable(name: str) -> bool:
     return False
 
 
-def _forward(reader: int, name: str) -> None:
+def _forward(reader: int, name: str, is_diverted: Callable[[], bool]) -> None:
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
     with suppress(OSError), open(reader, "rb", buffering=0) as pipe:
         while data := pipe.read(READ_SIZE):
             text = decoder.decode(data)
+            if is_diverted():
+                _append_to_file(text)
+                continue
             try:
                 stream = getattr(sys, name)
                 stream.write(text)
@@ -68,8 +80,13 @@ def _forward(reader: int, name: str) -> None:
                 _append_to_file(text)
 
 
+def log_file() -> Path:
+    """Return the file for the output that has no other place."""
+    return rooms_folder() / FILE_NAME
+
+
 def _append_to_file(text: str) -> None:
-    path = rooms_folder() / FILE_NAME
+    path = log_file()
     with suppress(OSError):  # a full disk must not stop the server
         path.parent.mkdir(parents=True, exist_ok=True)
         with path.open("a", encoding="utf-8", errors="backslashreplace") as file:

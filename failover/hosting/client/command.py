@@ -17,7 +17,7 @@ from failover.node.hosting.watchdog_command import is_packed
 
 EXAMPLES = '["board.py", "{host}", "{port}"] or "http://{host}:{port}"'
 INTERPRETERS = ("python", "python3", "py")
-_PLACEHOLDER = re.compile(r"\{(host|port|name)\}")
+_PLACEHOLDER = re.compile(r"\{(host|port|name|code)\}")
 _SHELL_SYMBOL = re.compile(r'[&|<>^%!"()]')
 
 
@@ -32,14 +32,14 @@ class ClientCommand:
     """The author's arguments, which have placeholders."""
     environment: dict[str, str]
 
-    def arguments(self, address: tuple[str, int], player: str) -> list[str]:
+    def arguments(self, address: tuple[str, int], player: str, code: str = "") -> list[str]:
         """Return the command line for a player. A leading space keeps a name from becoming an option."""
         if self.start[0].lower().endswith((".bat", ".cmd")):  # Windows runs these in its shell
             player = _SHELL_SYMBOL.sub("_", player)
         arguments = [*self.start]
         for template in self.templates:
             is_like_option = template.startswith("{name}") and player.startswith("-")
-            arguments.append(_fill(f" {template}" if is_like_option else template, address, player))
+            arguments.append(_fill(f" {template}" if is_like_option else template, address, player, code))
         return arguments
 
 
@@ -49,9 +49,9 @@ class Page:
 
     template: str
 
-    def url(self, address: tuple[str, int], player: str) -> str:
+    def url(self, address: tuple[str, int], player: str, code: str = "") -> str:
         """Return the URL for a player."""
-        return _fill(self.template, address, quote(player, safe=""))
+        return _fill(self.template, address, quote(player, safe=""), quote(code, safe=""))
 
 
 def find_client(client: object) -> ClientCommand | Page:
@@ -122,6 +122,6 @@ def _find_python_program(script_or_module: str, *templates: str) -> ClientComman
     return ClientCommand(command.name, command.arguments, templates, environment)
 
 
-def _fill(template: str, address: tuple[str, int], player: str) -> str:
-    values = {"host": address[0], "port": str(address[1]), "name": player}
+def _fill(template: str, address: tuple[str, int], player: str, code: str) -> str:
+    values = {"host": address[0], "port": str(address[1]), "name": player, "code": code}
     return _PLACEHOLDER.sub(lambda match: values[match[1]], template)

@@ -64,6 +64,7 @@ class LaunchedClient:
     """`run` must be running in the member's loop. Any thread may read the attributes, and call `permit`.
 
     Args:
+        arguments: Returns the command line. The game's code can change between two starts.
         changed: Notified of each new tunnel and answered probe, and at least at each of the supervisor's steps.
         is_stalled: Returns whether the traffic of an open tunnel is being held up.
         restart_server: See `Hosting`.
@@ -73,7 +74,7 @@ class LaunchedClient:
     def __init__(
         self,
         command: ClientCommand,
-        player: str,
+        arguments: Callable[[], list[str]],
         client_end: ClientEnd,
         changed: Signal,
         token: trio.lowlevel.TrioToken,
@@ -88,7 +89,7 @@ class LaunchedClient:
         self.offer: Prompt[Reply[None]] | None = None
         """Asks whether to reopen the client or to quit."""
         self._command = command
-        self._arguments = command.arguments(client_end.address, player)
+        self._arguments = arguments
         self._client_end = client_end
         self._changed = changed
         self._token = token
@@ -118,6 +119,12 @@ class LaunchedClient:
         text = f"{self._command.name} has closed. Press Ctrl+C again to quit, or choose how to continue."
         restart = Choice("restart", RESTART.label, RESTART.loss, 0, self._on_choice)
         self.offer = Prompt(text, (restart, *self._choices()), seconds_left=None, is_urgent=True)
+
+    def withdraw_offer(self) -> None:
+        """Forget why the client has closed, because its match is over."""
+        if self.offer is not None:
+            self.has_quit = False
+            self.offer = None
 
     async def run(self) -> NoReturn:
         """Start the client whenever it is needed. An offer keeps the game open even if `has_quit` is true."""
@@ -155,7 +162,7 @@ class LaunchedClient:
             environment |= {"PYTHONIOENCODING": output.PIPE_ENCODING} if pipes else {}
             streams = pipes if has_plain_input() else pipes | {"stdin": subprocess.DEVNULL}
             async with (
-                open_contained(self._arguments, shares_terminal=True, env=environment, **streams) as process,
+                open_contained(self._arguments(), shares_terminal=True, env=environment, **streams) as process,
                 open_unwrapping_nursery() as nursery,
             ):
                 nursery.start_soon(self._follow_server, nursery.cancel_scope)
@@ -241,7 +248,7 @@ class LaunchedClient:
         return tuple(Choice(cast("Any", name), label, "", 0, self._on_choice) for name, label in labels.items())
 
     def _on_choice(self, choice: Choice[Reply[None]]) -> Reply[None]:
-        self.has_quit = str(choice.name) == "quit"
+        self.has_quit = choice.name == "quit"
         self.offer = None
         if choice.name == "restart":
             return self._restart_server()

@@ -6,7 +6,7 @@ from collections import deque
 
 from failover.hosting.availability import STEP_S
 from failover.hosting.children.command import Command
-from failover.hosting.children.output import log_for_author
+from failover.hosting.children.output import log_file, log_for_author
 from failover.hosting.player.phases import FAILURES_MAX
 from failover.hosting.player.server import Server
 from failover.rooms import is_tryout
@@ -82,6 +82,10 @@ class Advice:
         if failure != self._failure:
             self._failure = failure
             log_for_author(logging.INFO if is_printed else logging.ERROR, failure)
+
+    def on_hidden_failure(self) -> None:
+        """Record that a failure's traceback has gone to the file, because the client had the terminal."""
+        self._warn("hidden", f"{self._name} has failed; its output is in {log_file()}")
 
     def on_exit(self) -> None:
         """Record that a server has exited without ending the game."""

@@ -31,6 +31,7 @@ class Dialer:
 
     Args:
         connect_locally: Returns a tunnel to a server with this id, if it is listening on this computer.
+        may_connect: Returns whether the player takes part in the match of the server that the log names.
         changed: Notified whenever the server may have changed. The dialer notifies it of each tunnel and answer.
     """
 
@@ -39,6 +40,7 @@ class Dialer:
         link: ServerLink,
         client: ClientEnd,
         connect_locally: Callable[[bytes], Tunnel | None],
+        may_connect: Callable[[], bool],
         entropy: Callable[[int], bytes],
         changed: Signal,
     ) -> None:
@@ -57,6 +59,7 @@ class Dialer:
         self._internals = MemberInternals(link.member)
         self._client = client
         self._connect_locally = connect_locally
+        self._may_connect = may_connect
         self._entropy = entropy
         self._changed = changed
         self._server_id = b""
@@ -74,7 +77,7 @@ class Dialer:
 
     @property
     def _is_idle(self) -> bool:
-        return self.is_suspended or bool(self._link.ending)
+        return self.is_suspended or bool(self._link.ending) or not self._may_connect()
 
     async def run(self) -> None:
         """Open a tunnel whenever there is none. The last one is closed when this is canceled."""

@@ -65,18 +65,11 @@ class EndFacts:
     is_resolving_code: bool
 
 
-class Ending:
-    """Outlives a member that is reopened. Any thread may read `phase` and `text`, which change separately."""
+class WindDown:
+    """Times the stages after a game or a match has ended."""
 
     def __init__(self) -> None:
-        self.phase = EndPhase.PLAYING
-        self.text = ""
-        """The script's text, once the player should see it."""
         self._ended_s = 0.0
-        self._was_playing = False
-        self._awaited: set[bytes] = set()
-        """The other players who have been connected since the end."""
-        self._informed: set[bytes] = set()
 
     @property
     def stage(self) -> Stage:
@@ -91,6 +84,29 @@ class Ending:
         """Advance the stage. Counting steps excludes a freeze."""
         self._ended_s = self._ended_s + step_s if has_ended else 0.0
 
+    def has_server_finished(self, *, has_tunnels: bool) -> bool:
+        """Return whether a server has no more use."""
+        return self.stage is Stage.EXPIRED or (self.stage is Stage.DRAINING and not has_tunnels)
+
+    def is_receiving(self, facts: EndFacts) -> bool:
+        """Return whether the text must wait for the server's last data."""
+        is_draining = self.stage is Stage.DRAINING and facts.is_client_reading
+        return facts.has_tunnel and (is_draining or self.stage in (Stage.RUNNING, Stage.LAST_MESSAGES))
+
+
+class Ending(WindDown):
+    """Outlives a member that is reopened. Any thread may read `phase` and `text`, which change separately."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.phase = EndPhase.PLAYING
+        self.text = ""
+        """The script's text, once the player should see it."""
+        self._was_playing = False
+        self._awaited: set[bytes] = set()
+        """The other players who have been connected since the end."""
+        self._informed: set[bytes] = set()
+
     def advance(self, facts: EndFacts) -> bool:
         """Enter the phase that the facts call for. Return whether anything has changed."""
         before = self.phase, self.text
@@ -100,10 +116,6 @@ class Ending:
         self.text = "" if phase in (EndPhase.PLAYING, EndPhase.RECEIVING) else facts.text
         self.phase = phase
         return (self.phase, self.text) != before
-
-    def has_server_finished(self, *, has_tunnels: bool) -> bool:
-        """Return whether a server has no more use."""
-        return self.stage is Stage.EXPIRED or (self.stage is Stage.DRAINING and not has_tunnels)
 
     def record_players(self, connected: Set[bytes], has_text: Callable[[bytes], bool]) -> None:
         """After the end, record the other players who are connected, and which of them have seen it."""
@@ -118,11 +130,8 @@ class Ending:
     def _next_phase(self, facts: EndFacts) -> EndPhase:
         if not facts.text:
             return EndPhase.PLAYING
-        if self.phase in (EndPhase.PLAYING, EndPhase.RECEIVING) and facts.has_tunnel:
-            if self.stage in (Stage.RUNNING, Stage.LAST_MESSAGES):
-                return EndPhase.RECEIVING
-            if self.stage is Stage.DRAINING and facts.is_client_reading:
-                return EndPhase.RECEIVING
+        if self.phase in (EndPhase.PLAYING, EndPhase.RECEIVING) and self.is_receiving(facts):
+            return EndPhase.RECEIVING
         if self._was_playing:
             return EndPhase.FINAL
         if facts.is_rejoin_offered:

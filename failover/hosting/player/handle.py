@@ -1,19 +1,21 @@
 """The `Hosting` of a game whose server the library runs."""
 
 from dataclasses import replace
+from functools import partial
 from typing import Any, NoReturn
 
-from failover import Epoch, HostChanged, Prompt, UsageError, fingerprint
+from failover import Choice, Epoch, HostChanged, Prompt, UsageError, fingerprint
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
 from failover.hosting.player.ending import EndPhase
+from failover.hosting.player.matches import Lobby, Result
 from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.world import Keeper
 from failover.node.member_internals import MemberInternals
-from failover.rooms import Reply, Room, RoomClosed
+from failover.rooms import PhaseChanged, Reply, Room, RoomClosed
 
 
 class ScriptHosting(Hosting):
@@ -24,16 +26,34 @@ class ScriptHosting(Hosting):
         self._supervisor = supervisor
         self._final_text = ""
         """The text of the end, once `poll` has returned it. The room is still open then."""
-        self._launched: LaunchedClient | None = None
+        self._announced: Result | Lobby | None = None
 
     def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
         """Run the client of `launch`. Its offer then appears as the prompt, unless the game has an urgent one."""
-        self._launched = self._supervisor.launch_client(command, self.restart_server, reconnects=reconnects)
-        return self._launched
+
+        def arguments() -> list[str]:
+            return command.arguments(self.address, self.name, self.code)
+
+        return self._supervisor.launch_client(command, arguments, self.restart_server, reconnects=reconnects)
 
     @property
     def address(self) -> tuple[str, int]:
-        return self._supervisor.address
+        return self._supervisor.client.address
+
+    @property
+    def call_count(self) -> int:
+        """See `ClientEnd.call_count`."""
+        return self._supervisor.client.call_count
+
+    @property
+    def is_launched(self) -> bool:
+        """Whether `launch` has opened the game, and so holds the client back until a match runs."""
+        return self._supervisor.setup.launch is not None
+
+    @property
+    def intermission(self) -> Result | Lobby | None:
+        """Where the player is between two matches, or None."""
+        return None if self.has_ended or self._is_closed else self._supervisor.matches.intermission
 
     @property
     def has_ended(self) -> bool:
@@ -41,10 +61,28 @@ class ScriptHosting(Hosting):
 
     @property
     def prompt(self) -> Prompt[Reply[None]] | None:
+        lobby = self.intermission
+        prompt = self.prompt_beside_lobby
+        if not isinstance(lobby, Lobby) or (prompt is not None and prompt.is_urgent):
+            return prompt
+        start = Choice("start", "Start the match", "", lobby.match, lambda _: self.start_match(lobby))
+        return _before(prompt, self._describe(lobby), (start,) if lobby.can_start else ())
+
+    def start_match(self, lobby: Lobby) -> Reply[None]:
+        """Start the match for which a lobby is waiting."""
+        return self._spawn("start", partial(self._role.link.start_match, lobby.match))
+
+    @property
+    def prompt_beside_lobby(self) -> Prompt[Reply[None]] | None:
+        """Like `prompt`, for screens that draw the lobby themselves."""
         prompt = super().prompt
         text = self._final_text or self._supervisor.ending.text
+        intermission = self.intermission
+        if isinstance(intermission, Result) and not self._room.is_closed:
+            return self._result_prompt(intermission, self._room.prompt)
         if not text:
-            offer = self._launched.offer if self._launched else None
+            launched = self._supervisor.launched
+            offer = launched.offer if launched and not intermission else None
             return prompt if prompt is not None and prompt.is_urgent else offer or prompt
         if prompt is not None and self._supervisor.ending.phase is EndPhase.OFFERING and not self.is_closed:
             return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
@@ -76,6 +114,23 @@ class ScriptHosting(Hosting):
         """Raise UsageError."""
         raise UsageError("with server=..., call hand_over(), or let the script exit to give up the host role")
 
+    def _result_prompt(self, result: Result, interruption: Prompt[Reply[None]] | None) -> Prompt[Reply[None]]:
+        play_again = partial(self._spawn, "play_again", partial(self._supervisor.play_again, result))
+        again = Choice("again", "Play again", "", result.next_match, lambda _: play_again())
+        leave = Choice("quit", "Quit", "", result.next_match, lambda _: self._quit())
+        is_interrupted = interruption is not None and interruption.is_urgent
+        return _before(interruption, result.text, (leave,) if is_interrupted else (again, leave))
+
+    def _describe(self, lobby: Lobby) -> str:
+        invitation = "" if self.code == self.ticket else f" The code is {self.code}."
+        return f"In the lobby: {', '.join(lobby.names)}.{invitation} {lobby.text}"
+
+    def _quit(self) -> Reply[None]:
+        self.close()
+        reply: Reply[None] = Reply()
+        reply.set_result(None)
+        return reply
+
     def _able_names(self) -> dict[str, str]:
         """Return the connected players who have reported no failure, by `player_id`."""
         unable = set(map(fingerprint, self._supervisor.unable))
@@ -101,7 +156,25 @@ class ScriptHosting(Hosting):
     def _follow_role(self) -> list[HostingEvent | Notice]:
         if self._role.notice is None:
             self._notice = None  # a server's problem is reported again if it recurs
-        return self._follow_host()
+        return [*self._follow_intermission(), *self._follow_host()]
+
+    def _follow_intermission(self) -> list[PhaseChanged]:
+        intermission = self.intermission
+        announced, self._announced = self._announced, intermission
+        if intermission is None or intermission == announced:
+            return []
+        if isinstance(intermission, Lobby):
+            return [PhaseChanged("lobby")._with_text(self._describe(intermission))]
+        return [PhaseChanged("over")._with_text(intermission.text)]
 
     def _agrees_with_role(self, event: HostChanged) -> bool:
         return True
+
+
+def _before(
+    prompt: Prompt[Reply[None]] | None, text: str, choices: tuple[Choice[Reply[None]], ...]
+) -> Prompt[Reply[None]]:
+    """Return an urgent prompt that continues with another one, if any."""
+    if prompt is None:
+        return Prompt(text, choices, seconds_left=None, is_urgent=True)
+    return replace(prompt, text=f"{text} {prompt.text}", choices=(*choices, *prompt.choices), is_urgent=True)

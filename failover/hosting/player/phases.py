@@ -78,6 +78,8 @@ class Facts:
     """Whether no server may run here, because of a long pause, or because the member has stopped."""
     is_closing: bool
     """Whether no further server may start, because the game is being closed or has ended."""
+    is_gathering: bool = False
+    """Whether the standby must wait, because the match has yet to start."""
 
 
 class Life:
@@ -117,7 +119,7 @@ class Life:
     def advance(self, facts: Facts) -> Action | None:
         """Make one transition, or return None if the facts call for none."""
         may_serve = facts.epoch is not None and not self.must_resign(facts.epoch)
-        may_claim = may_serve and not facts.is_suspended and not facts.is_closing
+        may_claim = may_serve and not (facts.is_suspended or facts.is_closing or facts.is_gathering)
         is_named = facts.named_id == self.server_id
         match self.phase:
             case Phase.ABSENT if not facts.is_closing:

@@ -35,6 +35,7 @@ class ScriptProcess:
     Args:
         setting: Lacks the port, which `run` opens.
         on_failure: Called once if the process ends, or reports `Failed`, before `kill` is called.
+        is_terminal_taken: See `open_pipes`.
     """
 
     def __init__(
@@ -43,6 +44,7 @@ class ScriptProcess:
         setting: messages.Setting,
         changed: Signal,
         on_failure: Callable[[messages.Failed], None],
+        is_terminal_taken: Callable[[], bool] | None,
     ) -> None:
         self.stamps = command.read_stamps()
         self.source_digest = command.read_digest()
@@ -66,6 +68,7 @@ class ScriptProcess:
         self._setting = setting
         self._changed = changed
         self._on_failure = on_failure
+        self._is_terminal_taken = is_terminal_taken
         self._scope = trio.CancelScope()
         self._socket: socket.socket | None = None
         self._disconnected = trio.Event()
@@ -132,7 +135,7 @@ class ScriptProcess:
             self.fail(messages.Failed(ending if self.attached else f"{ending} before it called attach()"))
 
     async def _run_process(self, listener: socket.socket) -> int:
-        with output.open_pipes() as pipes:
+        with output.open_pipes(self._is_terminal_taken) as pipes:
             environment = self._environment(listener.getsockname()[1], has_pipes=bool(pipes))
             async with open_contained(self._command.arguments, env=environment, **pipes) as process:
                 async with open_unwrapping_nursery() as nursery:

@@ -12,11 +12,13 @@ from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
+from failover.hosting.player.ending import Stage, WindDown
 from failover.hosting.player.loops import LoopJudge, Verdict
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.save_queue import Save
 from failover.hosting.server import messages
 from failover.node.member_internals import HostInternals, MemberInternals
+from failover.rooms import Player
 from failover.rooms.own_server import ServerLink
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
@@ -49,15 +51,20 @@ class Server:
         """None until the server is listening."""
         self.unresponsive_s = 0.0
         self.has_saved = False
-        self.ending = ""
-        """The text of `ServerHost.end`, committed or not. From then on, the server outlasts its process."""
+        self.match = link.room.match
+        self.ending: messages.End | None = None
+        """The call of `ServerHost.end`, committed or not. From then on, the server outlasts its process."""
+        self._wind_down = WindDown()
+        self._has_confirmed_end = False
+        self._discarded = 0
+        """The number of the latest save after the end of the match, which the end replaces."""
         self.on_request: Callable[[], None] = lambda: None
         """Called for each message from a player."""
         self._loops = LoopJudge()
         self._is_stopped = False
         self._accepts_saves = True
         self._is_finishing_save = False
-        """Whether `end_connections` has last waited for a save. The server needs a moment to answer after that."""
+        """Whether `_end_connections` has last waited for a save. The server then needs a moment to answer."""
         self._link = link
         self._period = period
         self._nursery = nursery
@@ -65,7 +72,7 @@ class Server:
         self._changed = changed
         self._unconfirmed: Save | None = None
         """The latest save, until it is committed. If its period ends first, the next one repeats it."""
-        self._names: dict[str, str] | None = None
+        self._players: messages.Players | None = None
         self._answered_count = 0
         self._probing: set[Tunnel] = set()
         process.on_message = self._on_message
@@ -74,6 +81,16 @@ class Server:
     def is_clocked(self) -> bool:
         """Whether the script reads `room_clock`."""
         return self.process.attached is not None and self.process.attached.is_clocked
+
+    @property
+    def has_ended(self) -> bool:
+        """Whether the end of this server's match or of the game is committed."""
+        return bool(self._link.ending) or self._link.room.match != self.match
+
+    @property
+    def has_finished(self) -> bool:
+        """Whether the server has ended, and has no more use."""
+        return self._wind_down.has_server_finished(has_tunnels=self.end is not None and bool(self.end.tunnels))
 
     def has_lease(self) -> bool:
         """Return whether the server may act. This reads the clock, so it is false at once after a freeze."""
@@ -93,7 +110,14 @@ class Server:
         with trio.move_on_after(FLUSH_TIMEOUT_S):
             await self.process.request(messages.Flush())
 
-    def end_connections(self) -> None:
+    def confirm_end(self) -> None:
+        """Complete the replies of `ServerHost.end`, and of the saves that it has replaced."""
+        if not self._has_confirmed_end:
+            self._has_confirmed_end = True
+            self.process.send(messages.Ended())
+            self.process.send(messages.Saved(self._discarded))
+
+    def _end_connections(self) -> None:
         """See `ServerEnd.end_connections`. The server must not save that its players have disconnected."""
         self._accepts_saves = False
         may_be_answering = self._is_finishing_save or self._unconfirmed is not None
@@ -110,6 +134,9 @@ class Server:
 
     def step(self, step_s: float) -> None:
         """Check the process and its threads, and disconnect the players who are gone."""
+        self._wind_down.step(step_s, has_ended=self.has_ended)
+        if self._wind_down.stage in (Stage.DRAINING, Stage.EXPIRED):
+            self._end_connections()
         has_answered = self.process.answered_count > self._answered_count or self.process.is_over
         self._answered_count = self.process.answered_count
         self.unresponsive_s = 0.0 if has_answered else self.unresponsive_s + step_s
@@ -151,13 +178,19 @@ class Server:
         if self.end is not None and (sender in self.end.tunnels or self._may_play(sender)):
             self.end.on_packet_untrusted(sender, packet)
 
+    @property
+    def _seated(self) -> list[Player]:
+        return [each for each in self._link.people if not each.is_spectator]
+
     def _may_play(self, member: MemberId) -> bool:
         is_member = any(each.id == member for each in self._link.member.members)
-        has_seat = any(each.id == member for each in self._link.people)
+        has_seat = any(each.id == member for each in self._seated)
         return is_member and has_seat and not MemberInternals(self._link.member).has_exited(member)
 
     def _on_message(self, message: messages.Message) -> None:
-        if isinstance(message, Save) and self._accepts_saves:
+        if isinstance(message, Save) and self.ending is not None and self.ending.is_rematch:
+            self._discard(message)
+        elif isinstance(message, Save) and self._accepts_saves:
             self.has_saved = True
             self._unconfirmed = message
             self._loops.on_save(trio.current_time())
@@ -165,7 +198,7 @@ class Server:
         elif isinstance(message, messages.ThreadCrashed):
             self._loops.on_crash(*message, trio.current_time())
         elif isinstance(message, messages.End):
-            self.ending = message.text
+            self.ending = message
             self._changed.notify()
         elif isinstance(message, messages.Listening):
             self.end = ServerEnd(
@@ -198,8 +231,14 @@ class Server:
         if not self.process.is_over and not self.ending:
             tunnel.send(PROBE)
 
+    def _discard(self, save: Save) -> None:
+        """The save is confirmed with the end, because the script may wait for that before its last answer."""
+        self._discarded = save.number
+        if self._has_confirmed_end:
+            self.process.send(messages.Saved(save.number))
+
     def _submit(self) -> None:
-        if save := self._unconfirmed:
+        if (save := self._unconfirmed) and self._link.room.match == self.match:
             self._period.saves.forward(save.world, partial(self._on_commit, save))
 
     def _on_commit(self, save: Save) -> None:
@@ -219,18 +258,22 @@ class Server:
         connected = {each.id for each in self._link.member.members if each.is_connected}
         if self.end is not None:
             connected.update(self.end.tunnels)
-        link = self._link
-        names = {link.player_id_of(each.id): each.name for each in link.people if each.id in connected}
-        if names != self._names:
-            self._names = names
-            self.process.send(messages.Players(names))
+        player_id_of = self._link.player_id_of
+        players = messages.Players(
+            seats=[(player_id_of(each.id), each.name, each.seat) for each in self._seated],
+            connected=[player_id_of(each.id) for each in self._seated if each.id in connected],
+        )
+        if players != self._players:
+            self._players = players
+            self.process.send(players)
 
     async def _announce(self, port: int, member: MemberId | None) -> None:
         if member is None:
             await self.process.request(messages.Forget(port))
             return
-        person = next((each for each in self._link.people if each.id == member), None)
+        person = next((each for each in self._seated if each.id == member), None)
         if person is None:
             raise PermissionError("the player has been removed")
         self._update_players()
-        await self.process.request(messages.Introduce(port, self._link.player_id_of(member), person.name))
+        player_id = self._link.player_id_of(member)
+        await self.process.request(messages.Introduce(port, player_id, person.name, person.seat))

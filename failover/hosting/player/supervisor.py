@@ -2,13 +2,14 @@
 
 from collections.abc import AsyncIterator, Callable, Collection
 from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
 from functools import partial
 from typing import NoReturn
 
 import trio
 
 import failover
-from failover import Epoch, MalformedBytes, MemberId, Unreliable
+from failover import Closed, Epoch, MalformedBytes, MemberId, OutcomeUnknown, Unreliable
 from failover.encoding.displayed_text import displayed_title
 from failover.hosting.availability import STEP_S, connected_players, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
@@ -18,11 +19,12 @@ from failover.hosting.children.command import Command
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.locator import Destination
-from failover.hosting.loopback import LOOPBACK
+from failover.hosting.loopback import LOOPBACK, bind_usual_pair
 from failover.hosting.period import Period
 from failover.hosting.player.advice import Advice
 from failover.hosting.player.dialer import Dialer
-from failover.hosting.player.ending import LAGGING_S, EndFacts, Ending, Stage
+from failover.hosting.player.ending import LAGGING_S, EndFacts, Ending
+from failover.hosting.player.matches import Matches, Result
 from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.player.readiness import Readiness
@@ -36,7 +38,7 @@ from failover.rooms import InvalidMove, Player, Reply
 from failover.rooms.own_server import PROBLEM_SIZE_MAX, Ability, OwnServer, ServerLink, Status, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
-from failover.worlds import NO_WORLD, Loss, SavedWorld, WorldCodec
+from failover.worlds import Loss, SavedWorld, WorldCodec
 
 log = player_logger()
 
@@ -44,30 +46,47 @@ OPENING_TIMEOUT_S = 30.0
 STANDBY_POLL_S = 1.0
 
 
+@dataclass(frozen=True)
+class Launch:
+    """What `launch` passes to `share_hosting`, in a private option."""
+
+    has_lobby: bool
+    """Whether the players of a new game gather before its first match."""
+    shares_terminal: bool
+    """Whether the client must have the terminal to itself."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Setup:
+    """The arguments of `share_hosting` that concern the script."""
+
+    command: Command
+    origins: Collection[str]
+    options: bytes
+    """The encoded `server_options`, which count only if the game has none yet."""
+    freeze_timeout_s: float
+    port_key: str
+    """Identifies the player and the game, for `bind_usual_pair`."""
+    launch: Launch | None
+
+
 @ki_protected
 class Supervisor(OwnServer):
     """Outlives a member that is reopened, as do the client's address and the standby."""
 
-    def __init__(
-        self,
-        role: HostRole,
-        command: Command,
-        codec: WorldCodec,
-        origins: Collection[str],
-        freeze_timeout_s: float,
-        entropy: Callable[[int], bytes],
-    ) -> None:
-        self.address: tuple[str, int]
+    def __init__(self, role: HostRole, setup: Setup, codec: WorldCodec, entropy: Callable[[int], bytes]) -> None:
+        self.setup = setup
+        self.client: ClientEnd
+        self.launched: LaunchedClient | None = None
         self.settled: Reply[None] = Reply()
         """Completes once a client can connect, or the prompt explains why not."""
         self.ending = Ending()
+        self.matches = Matches()
         self.unable: dict[MemberId, str] = {}
         """The latest result of `unable_computers`. Any thread may read this."""
         self._role = role
-        self._command = command
+        self._command = setup.command
         self._codec = codec
-        self._origins = origins
-        self._freeze_timeout_s = freeze_timeout_s
         self._entropy = entropy
         self._nursery: trio.Nursery
         self._token: trio.lowlevel.TrioToken
@@ -77,22 +96,26 @@ class Supervisor(OwnServer):
         self._process: ScriptProcess
         """The latest process, which may be over."""
         self._server: Server | None = None
-        self._readiness = Readiness(self._life, command, codec)
-        self._advice = Advice(command)
+        self._readiness = Readiness(self._life, setup.command, codec)
+        self._advice = Advice(setup.command)
 
-        self._client: ClientEnd
         self._dialer: Dialer | None = None
         self._waits: Waits
         self._announced: Tunnel | None = None
 
     def launch_client(
-        self, command: ClientCommand, restart_server: Callable[[], Reply[None]], *, reconnects: bool
+        self,
+        command: ClientCommand,
+        arguments: Callable[[], list[str]],
+        restart_server: Callable[[], Reply[None]],
+        *,
+        reconnects: bool,
     ) -> LaunchedClient:
         """Run a client until the game closes. Any thread may call this."""
-        client = LaunchedClient(
+        client = self.launched = LaunchedClient(
             command,
-            self._role.link.name,
-            self._client,
+            arguments,
+            self.client,
             self._changed,
             self._token,
             reconnects=reconnects,
@@ -109,12 +132,18 @@ class Supervisor(OwnServer):
             self._token.run_sync_soon(start)
         return client
 
+    async def play_again(self, result: Result) -> None:
+        """Leave a result. This returns once the player is in the lobby or in the match."""
+        self.matches.play_again(result, self._role.link.room)
+        self._changed.notify()
+        while self.matches.intermission is result:
+            await self._changed.wait()
+
     # --- the session's calls ---
 
     @asynccontextmanager
     async def opened(self) -> AsyncIterator[None]:
-        self._client = ClientEnd(self._origins, self._entropy)
-        self.address = self._client.address
+        self.client = ClientEnd(self.setup.origins, bind_usual_pair(self.setup.port_key, self._entropy))
         self._token = trio.lowlevel.current_trio_token()
         async with open_unwrapping_nursery() as outer:
             scope = trio.CancelScope(shield=True)  # a canceled block must still commit the server's last save
@@ -145,8 +174,15 @@ class Supervisor(OwnServer):
 
     async def run(self) -> None:
         link = self._role.link
-        dialer = self._dialer = Dialer(link, self._client, self._connect_locally, self._entropy, self._changed)
-        self._waits = Waits(link, self._client, dialer)
+        dialer = self._dialer = Dialer(
+            link,
+            self.client,
+            self._connect_locally,
+            lambda: link.is_entered and self.matches.may_connect(link.room),
+            self._entropy,
+            self._changed,
+        )
+        self._waits = Waits(link, self.client, dialer)
         try:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(dialer.run)
@@ -154,6 +190,7 @@ class Supervisor(OwnServer):
                 nursery.start_soon(self._role.locator.watch_networks)
                 nursery.start_soon(self._follow_changes)
                 nursery.start_soon(self._watch_standby)
+                nursery.start_soon(self._report_choices, link)
                 await self._keep_stepping(dialer)
         finally:
             self._dialer = None
@@ -180,23 +217,22 @@ class Supervisor(OwnServer):
         if self._dialer is not None:
             self._dialer.is_suspended = True
         self._advance()
-        self._client.turn_away()
+        self.client.turn_away()
         await self._role.finish()
 
-    # --- the end of the game ---
+    # --- the end of a match or of the game ---
 
     def _step_ending(self) -> None:
         link = self._role.link
         self.ending.step(STEP_S, has_ended=bool(link.ending))
-        if self._server is not None and self.ending.stage in (Stage.DRAINING, Stage.EXPIRED):
-            self._server.end_connections()
+        self.matches.step(STEP_S, link.room)
         if link.ending:
             others = connected_players(link)
             self.ending.record_players(others, lambda each: link.status_of(each).ability is Ability.ENDED)
 
     def _advance_ending(self) -> None:
         link = self._role.link
-        tunnel = self._client.tunnel
+        tunnel = self.client.tunnel
         has_lost_host = False
         if tunnel is not None and self._silent_s >= SILENT_S:
             has_lost_host = MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
@@ -209,14 +245,30 @@ class Supervisor(OwnServer):
         )
         if self.ending.advance(facts):
             link.notify()
-        if self.ending.text:
-            self._client.turn_away()
+        shown = self.matches.intermission
+        if link.is_entered:
+            self.matches.advance(link.room, link.member.id, link.max_players, facts)
+        if self.ending.text or self.matches.intermission:
+            self.client.turn_away()
+        elif shown:
+            self.client.expect_server()
+        if self.matches.intermission != shown:
+            link.notify()
+            self._changed.notify()
+
+    async def _report_choices(self, link: ServerLink) -> None:
+        """The log can lack a choice that was made long ago, on the other side of a split."""
+        with suppress(Closed, OutcomeUnknown):  # the member has stopped
+            while True:
+                if link.is_entered and self.matches.must_report_choice(link.room, link.member.id):
+                    await link.play_again(link.room.match)
+                await self._changed.wait()
 
     def _is_winding_down(self) -> bool:
         link = self._role.link
         if self._dialer is None or not link.ending:
             return self._server is not None and bool(self._server.ending)
-        self._client.turn_away()
+        self.client.turn_away()
         disconnected = {each.id for each in link.member.members if not each.is_connected}
         return self._server is not None or self.ending.has_lagging_players(disconnected)
 
@@ -231,8 +283,7 @@ class Supervisor(OwnServer):
 
     def _observe(self) -> Facts:
         end = self._server.end if self._server else None
-        has_tunnels = end is not None and bool(end.tunnels)
-        has_finished = self._server is not None and self.ending.has_server_finished(has_tunnels=has_tunnels)
+        has_finished = self._server is not None and self._server.has_finished
         return Facts(
             epoch=self._epoch,
             named_id=b"" if self._dialer is None else self._role.link.server_id,
@@ -240,6 +291,7 @@ class Supervisor(OwnServer):
             is_listening=end is not None,
             is_suspended=self._dialer is None or self._dialer.is_suspended or has_finished,
             is_closing=self._role.is_closing or (self._dialer is not None and bool(self._role.link.ending)),
+            is_gathering=self._dialer is not None and self._role.link.room.is_gathering,
         )
 
     def _advance(self) -> None:
@@ -261,8 +313,17 @@ class Supervisor(OwnServer):
     def _launch(self) -> None:
         secret = self._entropy(messages.SECRET_SIZE)
         setting = messages.Setting(0, secret, self._codec.model.version, self._readiness.printed_failure)
-        self._process = ScriptProcess(self._command, setting, self._changed, self._on_failure)
+        self._process = ScriptProcess(
+            self._command, setting, self._changed, self._on_failure, self._terminal_check
+        )
         self._nursery.start_soon(self._process.run)
+
+    @property
+    def _terminal_check(self) -> Callable[[], bool] | None:
+        """See `open_pipes`."""
+        if self.setup.launch is None or not self.setup.launch.shares_terminal:
+            return None
+        return lambda: self.launched is not None and self.launched.is_running
 
     def _start_server(self, period: Period) -> None:
         self._server = Server(
@@ -275,10 +336,12 @@ class Supervisor(OwnServer):
             changed=self._changed,
         )
         self._server.resume(period)
-        world = self._role.link.world
-        assert world is not None
-        is_from_peer = self._readiness.reads_as_peer(self._process, self._role.link)
-        self._process.send(messages.Start(world, is_from_peer, self._role.link.is_droppable))
+        link = self._role.link
+        world = period.saves.world = link.world  # the end of a match clears the world without a save
+        script = link.room.script
+        assert world is not None and script is not None
+        is_from_peer = self._readiness.reads_as_peer(self._process, link)
+        self._process.send(messages.Start(world, is_from_peer, link.is_droppable, script.options))
 
     def _stop_server(self) -> None:
         server, self._server = self._server, None
@@ -296,6 +359,8 @@ class Supervisor(OwnServer):
         self._life.on_failure(self._epoch)
         self._readiness.on_failure(failure, failed.digest)
         self._advice.on_failure(failure, is_printed=failed.is_printed)
+        if failed.is_printed and self._terminal_check and self._terminal_check():
+            self._advice.on_hidden_failure()
         if has_exited:
             self._advice.on_exit()
         if self._life.has_given_up:
@@ -331,7 +396,7 @@ class Supervisor(OwnServer):
     async def _run_tasks(self, scope: trio.CancelScope, task_status: trio.TaskStatus[None]) -> None:
         with scope:
             async with open_unwrapping_nursery() as self._nursery:
-                self._nursery.start_soon(self._client.run)
+                self._nursery.start_soon(self.client.run)
                 self._advance()
                 task_status.started()
 
@@ -353,20 +418,21 @@ class Supervisor(OwnServer):
         life = self._life
         link = self._role.link
         with HostInternals(period.host).receiving_stream(self._on_message):
+            if link.room.script is None and not link.ending:
+                has_lobby = self.setup.launch is not None and self.setup.launch.has_lobby
+                await period.log.open_script_game(self.setup.options, has_lobby=has_lobby)
             self._advance()
-            if link.world is None:  # a program without `server` cannot read this, and so does not join
-                await period.log.save(NO_WORLD)
             while link.ending or not life.must_resign(self._epoch):
                 server = self._server
                 if period.stop_reason or self._role.is_closing:
                     await trio.sleep_forever()
+                elif server is not None and server.has_ended:
+                    server.confirm_end()
+                    await self._changed.wait()
                 elif link.ending:
-                    if server is not None:
-                        server.process.send(messages.Ended())
                     await trio.sleep_forever()
                 elif server is not None and server.ending and server.has_lease():
-                    await period.flush_earlier()
-                    await period.log.end(server.ending)
+                    await self._commit_end(period, server.match, server.ending)
                 elif period.restarted_by:
                     await self._end_for_restart(period)
                 elif life.phase is Phase.CLAIMING:
@@ -384,6 +450,13 @@ class Supervisor(OwnServer):
                     await self._changed.wait()
                 self._advance()
             await self._resign(period)
+
+    async def _commit_end(self, period: Period, match: int, end: messages.End) -> None:
+        await period.flush_earlier()
+        if end.is_rematch:
+            await period.log.end_match(match, end.text)
+        else:
+            await period.log.end(end.text)
 
     async def _resign(self, period: Period) -> None:
         if period.restarted_by:
@@ -436,9 +509,11 @@ class Supervisor(OwnServer):
             self._step_ending()
             self._advance()
             dialer.step(STEP_S)
+            if self.matches.intermission:
+                dialer.silent_s = 0.0  # the player is not waiting for a server
             self._waits.step()
             if dialer.is_suspended or self._waits.is_hopeless:
-                self._client.turn_away()  # so that a client that blocks can show the prompt
+                self.client.turn_away()  # so that a client that blocks can show the prompt
             if dialer.silent_s >= OPENING_TIMEOUT_S:
                 self._settle()
             self._update_status()
@@ -448,10 +523,11 @@ class Supervisor(OwnServer):
             self._changed.notify()
 
     def _check_script(self, *, is_paused: bool) -> None:
-        fault = self._life.step(STEP_S, self._epoch, is_paused=is_paused)
+        awaited_in = None if self._role.link.room.is_gathering else self._epoch
+        fault = self._life.step(STEP_S, awaited_in, is_paused=is_paused)
         if self._server is not None:
             self._advice.review(self._server, self._role.link.world, len(self._role.link.people))
-            fault = fault or self._server.find_fault(self._freeze_timeout_s)
+            fault = fault or self._server.find_fault(self.setup.freeze_timeout_s)
             self._server.step(STEP_S)  # this can end the server
         if fault:
             causes = self._process.mistakes.values() if self._life.phase is Phase.STARTING else ()
@@ -482,7 +558,7 @@ class Supervisor(OwnServer):
                 self._announced = tunnel
                 destination = Destination(host, LOOPBACK)
             explanation = self._waits.explain(host, self.unable)
-            if explanation.problem is not None or tunnel is not None:
+            if explanation.problem is not None or tunnel is not None or self.matches.intermission:
                 self._settle()
         self._role.publish(destination, *explanation)
 

@@ -9,7 +9,7 @@ import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NoReturn
 
@@ -26,6 +26,7 @@ from failover.hosting.server.descendants import (
     is_shutting_down,
     refuse,
 )
+from failover.hosting.server_options import decode_options
 from failover.hosting.world import Keeper, Migrate, check_world_arguments
 from failover.logs import player_logger
 from failover.rooms import Reply
@@ -54,10 +55,15 @@ class Player:
     """The player's `Hosting.player_id`, which survives migrations and restarts. Use it as a key in the world."""
     name: str
     """The name that the player chose. Two players can have the same name."""
+    seat: int = field(default=-1, compare=False)  # a world from 0.7.0 can hold players without a seat
+    """Counts from 0, and stays below `max_players`. The player keeps it while absent, and for every match.
+
+    Only a kick or `Hosting.leave` frees a seat. A newcomer gets the lowest free one.
+    """
 
 
 def attach(*, state_types: Sequence[object] = (), migrate: Migrate | None = None) -> ServerHost:
-    """In the script that `share_hosting(..., server=...)` names, block until this computer becomes the host.
+    """In the script that `share_hosting(..., server=...)` names, block until this computer must serve a match.
 
     Every player's computer runs the code before this call in advance, so put imports there, but do not listen
     yet. The library ends the process when another server takes over.
@@ -115,6 +121,8 @@ class ServerHost(ABC):
         self._saves = saves
         self._port = 0
         self._players: tuple[Player, ...] = ()
+        self._seats: tuple[Player, ...] = ()
+        self._options: dict[str, Any] = {}
         self._is_from_peer = False
         """See `SavedWorld.is_from_peer`."""
         self._is_droppable = False
@@ -134,6 +142,21 @@ class ServerHost(ABC):
         """
         return self._players
 
+    @property
+    def seats(self) -> tuple[Player, ...]:
+        """Every player who has a seat, connected or not, in the order of the seats. A free seat has no item."""
+        return self._seats
+
+    @property
+    def owner(self) -> Player | None:
+        """The item of `players` with the lowest seat, who can kick the others. It is None if there is none."""
+        return next(iter(self._players), None)
+
+    @property
+    def options(self) -> dict[str, Any]:
+        """The `server_options` of the game's creator. They are empty if you start the script yourself."""
+        return self._options
+
     @abstractmethod
     def player_at(self, address: tuple[Any, ...]) -> Player:
         """Return the player behind a peer's address, as `accept`, `recvfrom` or `getpeername` returns it.
@@ -144,7 +167,7 @@ class ServerHost(ABC):
         """
 
     def load(self) -> Any:
-        """Return a new copy of the saved world, or None in a new game.
+        """Return a new copy of the saved world, or None in a new game or match.
 
         The world includes every confirmed save of earlier servers, and this server's own saves. The call also
         assigns the variables that `stored` names.
@@ -184,7 +207,7 @@ class ServerHost(ABC):
             self._on_saved()
             return reply
 
-    def end(self, text: str = DEFAULT_ENDING) -> Reply[None]:
+    def end(self, text: str = DEFAULT_ENDING, *, rematch: bool = False) -> Reply[None]:
         """End the game for good, after the saves so far. Without this call, a script that exits is started again.
 
         The reply completes once the end is committed, so that no other server starts. This one can still save and
@@ -192,7 +215,9 @@ class ServerHost(ABC):
         If another server takes over first, it continues from the last save, and must call `end` again.
 
         Args:
-            text: One paragraph of up to 1,000 characters, such as "Ada wins." Only the first call's text counts.
+            text: One paragraph of up to 1,000 characters, such as "Ada wins." Only the first call counts.
+            rematch: Pass True to end only the match. The world is cleared, and later saves are discarded. The
+                players can choose to play again, which leads to the lobby, and then to a new server.
         """
         if not isinstance(text, str) or len(text) > ENDING_SIZE_MAX:
             raise UsageError(f"text must be a string of up to {ENDING_SIZE_MAX:,} characters, got {text!r:.80}")
@@ -200,8 +225,8 @@ class ServerHost(ABC):
         with self._keeper.lock:
             if self._ended is None:
                 self._ended = Reply(worker=self._saves.callbacks)
-                is_blank = not displayed_title(text)
-                self._on_ended(DEFAULT_ENDING if is_blank else displayed_sentence(text), self._ended)
+                shown = displayed_sentence(text) if displayed_title(text) else DEFAULT_ENDING
+                self._on_ended(messages.End(shown, bool(rematch)), self._ended)
             return self._ended
 
     @abstractmethod
@@ -212,7 +237,7 @@ class ServerHost(ABC):
     def _on_saved(self) -> None: ...
 
     @abstractmethod
-    def _on_ended(self, text: str, reply: Reply[None]) -> None: ...
+    def _on_ended(self, end: messages.End, reply: Reply[None]) -> None: ...
 
     @abstractmethod
     def _give_up(self, problem: str, error: BaseException) -> None: ...
@@ -249,15 +274,15 @@ class _DebuggingHost(ServerHost):
         with self._keeper.lock:
             if address[:2] not in self._by_address:
                 number = len(self._by_address) + 1
-                self._by_address[address[:2]] = Player(f"player-{number}", f"Player {number}")
-                self._players = tuple(self._by_address.values())
+                self._by_address[address[:2]] = Player(f"player-{number}", f"Player {number}", seat=number - 1)
+                self._seats = self._players = tuple(self._by_address.values())
             return self._by_address[address[:2]]
 
     def _check_process(self, method: str) -> None:
         self._check(method)
 
-    def _on_ended(self, text: str, reply: Reply[None]) -> None:
-        log.warning("the game would end here: %s", text)
+    def _on_ended(self, end: messages.End, reply: Reply[None]) -> None:
+        log.warning("the %s would end here: %s", "match" if end.is_rematch else "game", end.text)
         reply.set_result(None)
 
     def _on_saved(self) -> None:
@@ -339,9 +364,9 @@ class _ChildHost(ServerHost):
     def _on_saved(self) -> None:
         self._crashes.record_save()
 
-    def _on_ended(self, text: str, reply: Reply[None]) -> None:
+    def _on_ended(self, end: messages.End, reply: Reply[None]) -> None:
         self._flush()
-        self._send(messages.End(text))
+        self._send(end)
 
     def _give_up(self, problem: str, error: BaseException) -> None:
         if not self._is_forked:
@@ -430,10 +455,11 @@ class _ChildHost(ServerHost):
             case messages.Ended() if self._ended is not None and not self._ended.done():
                 self._ended.set_result(None)
             case messages.Players():
-                self._players = tuple(Player(*each) for each in message.names.items())
+                self._seats = tuple(Player(*each) for each in message.seats)
+                self._players = tuple(each for each in self._seats if each.id in message.connected)
             case messages.Introduce():
                 self._crashes.record_connection(message.port)
-                self._by_port[message.port] = Player(message.player_id, message.name)
+                self._by_port[message.port] = Player(message.player_id, message.name, message.seat)
             case messages.Forget():
                 self._is_forgotten[message.port] = True
                 self._by_port.pop(message.port, None)
@@ -445,6 +471,7 @@ class _ChildHost(ServerHost):
                 self._saves.world = None if message.world == NO_WORLD else message.world
                 self._is_from_peer = message.is_from_peer
                 self._is_droppable = message.is_droppable
+                self._options = decode_options(message.options)
                 self._started.set()
 
     def _check_world(self, check: messages.Check) -> Loss | messages.Misfit:

@@ -59,6 +59,8 @@ class Start(NamedTuple):
     world: bytes
     is_from_peer: bool
     is_droppable: bool
+    options: bytes
+    """The encoded `server_options`."""
 
 
 class Clock(NamedTuple):
@@ -69,9 +71,11 @@ class Clock(NamedTuple):
 
 
 class Players(NamedTuple):
-    """The names of the connected players, by `player_id`."""
+    """Each player's `player_id`, name and seat, in the order of the seats."""
 
-    names: dict[str, str]
+    seats: list[tuple[str, str, int]]
+    connected: list[str]
+    """The `player_id` of each one who is connected."""
 
 
 class Introduce(NamedTuple):
@@ -80,6 +84,7 @@ class Introduce(NamedTuple):
     port: int
     player_id: str
     name: str
+    seat: int
 
 
 class Forget(NamedTuple):
@@ -118,9 +123,10 @@ class Listening(NamedTuple):
 
 
 class End(NamedTuple):
-    """Ends the game, after the saves so far."""
+    """Ends the game or only the match, after the saves so far."""
 
     text: str
+    is_rematch: bool
 
 
 class Mistake(NamedTuple):

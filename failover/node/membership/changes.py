@@ -127,10 +127,10 @@ class MembershipChanges:
         """The log index of the latest cluster version upgrade that this host has appended. Admissions wait until
         that entry is applied, so that joiners are checked against the new version.
         """
-        self._minimum = UpgradeVersion(
-            getattr(self._replica.machine, "cluster_version_min", 1), cluster_level(self._replica.versions.level)
-        )
-        """The oldest cluster that this program hosts. Only a room's state machine has that private attribute."""
+        machine = self._replica.machine
+        level_min = max(cluster_level(self._replica.versions.level), getattr(machine, "cluster_level_min", 0))
+        self._minimum = UpgradeVersion(getattr(machine, "cluster_version_min", 1), level_min)
+        """The oldest cluster that this program hosts. Only a room's state machine has those private attributes."""
         self._checked_info: ClusterInfo | None = None
         """The last `ClusterInfo` that the host checked without finding any work to do.
 

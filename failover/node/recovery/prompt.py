@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Literal
 
-ChoiceName = Literal["wait", "alone", "keep", "rejoin", "restart"]
+ChoiceName = Literal["wait", "alone", "keep", "rejoin", "restart", "again", "start", "quit"]
 
 
 @dataclass(frozen=True)

@@ -1,8 +1,9 @@
 """What runs only on the host: it turns commands into changes.
 
-The first six modules decide what a command does. They do no I/O, so `LocalRoom` uses them too.
+The first seven modules decide what a command does. They do no I/O, so `LocalRoom` uses them too.
 
     draft.py            the room while one command is running
+    gathering.py        the lobby and the rematches of a game with a server script
     seating.py          arrivals, departures, seats and the start of a match
     claims.py           moves a guest's seat to another phone
     guests.py           admits guests, and runs each of their calls once

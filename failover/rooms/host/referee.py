@@ -6,7 +6,7 @@ from functools import partial
 from typing import assert_never
 
 from failover.rooms.game import NO_SEAT, InvalidMove, Player, RoomRandom
-from failover.rooms.host import claims, guests, seating
+from failover.rooms.host import claims, gathering, guests, seating
 from failover.rooms.host.draft import Draft, Pace
 from failover.rooms.host.ticker import Ticker
 from failover.rooms.protocol import commands
@@ -185,6 +185,9 @@ def _run_player_command(draft: Draft, command: PlayerCommand, player: Player) ->
             seating.start_if_ready(draft)
             if command.is_ready:
                 return next_match
+        case commands.PlayAgain():
+            draft.room = gathering.play_again(draft.room, command.match, player.id)
+            seating.start_if_ready(draft)
         case commands.Watch():
             seating.set_watching(draft, player, command.is_watching)
             seating.try_to_start(draft)
@@ -211,6 +214,8 @@ def _run_owner_command(draft: Draft, command: OwnerCommand, player: Player) -> o
             _require_no_match(draft)
             seating.start(draft)
             return draft.room.match
+        case commands.StartServer():
+            draft.room = gathering.start(draft.room, command.match)
         case commands.ListRoom():
             draft.room = replace(draft.room, is_listed=True)
             seating.start_if_ready(draft)

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from failover.rooms.game import BOT_PREFIX, NO_SEAT, InvalidMove, Player, has_guests
+from failover.rooms.host import gathering
 from failover.rooms.host.draft import Draft
 from failover.rooms.protocol.commands import Presence
 from failover.rooms.protocol.state import RoomState
@@ -18,11 +19,13 @@ from failover.worlds.annotated.conversion import Plain
 
 
 def check_place(draft: Draft) -> None:
-    """Raise InvalidMove if a game with guests has no place for another player.
+    """Raise InvalidMove if a game with guests or with a server script has no place for another player.
 
     The cluster makes this check for other games. With guests, it admits any computer, because it may be a screen.
+    It also gives away the place of a newcomer who fails before entering, and a script has no spectators.
     """
-    if has_guests(draft.game) and (refusal := draft.room.refuse_player(draft.game)):
+    must_check = has_guests(draft.game) or draft.room.script is not None
+    if must_check and (refusal := draft.room.refuse_player(draft.game, draft.schema.noun)):
         raise InvalidMove(refusal)
 
 
@@ -197,6 +200,7 @@ def try_to_start(draft: Draft) -> None:
 
 def start_if_ready(draft: Draft) -> None:
     """Start a match if everyone is ready. Raises InvalidMove if `setup` refuses."""
+    draft.room = gathering.start_if_full(draft.room, draft.game.max_players)
     lineup = draft.room.lineup(draft.game)
     if draft.room.phase == "playing" or len(lineup) < draft.game.min_players:
         return

@@ -57,6 +57,13 @@ class Ready:
 
 
 @dataclass(frozen=True)
+class PlayAgain:
+    """With a server script, makes the sender wait for a match. It has no effect on any other match."""
+
+    match: int
+
+
+@dataclass(frozen=True)
 class Watch:
     """Gives up the sender's seat, or asks for one."""
 
@@ -90,6 +97,13 @@ class Reclaim:
 @dataclass(frozen=True)
 class Start:
     """Starts the next match. The answer's value is its number."""
+
+
+@dataclass(frozen=True)
+class StartServer:
+    """With a server script, starts a match. It has no effect on any other match."""
+
+    match: int
 
 
 @dataclass(frozen=True)
@@ -236,8 +250,8 @@ class Malformed:
     reason: str = MALFORMED
 
 
-OwnerCommand = Start | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
-PlayerCommand = Move | Ready | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
+OwnerCommand = Start | StartServer | ListRoom | AddBot | RemoveBot | Ban | AnswerClaim
+PlayerCommand = Move | Ready | PlayAgain | Watch | WatcherTick | AnnounceGateway | Leave | Outdated | OwnerCommand
 """The commands whose sender must be in the room."""
 HostCommand = Members | Enter | Absent | Expire | BotMove
 Command = PlayerCommand | HostCommand | Batch | Tick | Reclaim | GuestJoin | GuestCall | Malformed
@@ -280,6 +294,8 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["batch", plain_moves(command)]
         case Ready():
             return ["ready", command.is_ready]
+        case PlayAgain():
+            return ["again", command.match]
         case Watch():
             return ["watch", command.is_watching]
         case Tick():
@@ -290,6 +306,8 @@ def _to_plain(command: Command) -> list[object]:  # noqa: PLR0912  # one branch 
             return ["reclaim", command.private_key]
         case Start():
             return ["start"]
+        case StartServer():
+            return ["start server", command.match]
         case ListRoom():
             return ["list"]
         case AddBot():
@@ -334,6 +352,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Batch(tuple(map(_move_from, moves[:BATCH_MAX])))
         case ["ready", bool(is_ready)]:
             return Ready(is_ready)
+        case ["again", int(match)]:
+            return PlayAgain(match)
         case ["watch", bool(is_watching)]:
             return Watch(is_watching)
         case ["tick"]:
@@ -344,6 +364,8 @@ def _from_plain(plain: object, *, is_nested: bool = False) -> Command:  # noqa: 
             return Reclaim(private_key)
         case ["start"]:
             return Start()
+        case ["start server", int(match)]:
+            return StartServer(match)
         case ["list"]:
             return ListRoom()
         case ["add bot", str(name)]:

@@ -90,6 +90,24 @@ class FormerPhone:
 
 
 @dataclass(frozen=True)
+class ScriptState:
+    """What a room stores for a game with a server script.
+
+    Such a room is always in the phase "playing", so that its seats are never renumbered. Its `match` is the one
+    that is running, or the one for which the players are gathering.
+    """
+
+    options: bytes = encode({})
+    """The creator's `server_options`, encoded."""
+    is_gathering: bool = False
+    """Whether the match has yet to start. No server may start meanwhile, and the world is empty."""
+    result: str = ""
+    """The text with which the previous match has ended."""
+    undecided: tuple[bytes, ...] = ()
+    """While the players gather, the ids of those who have yet to choose to play again."""
+
+
+@dataclass(frozen=True)
 class RoomState:
     """An immutable value that holds everything about a room, so any thread can read it.
 
@@ -187,6 +205,17 @@ class RoomState:
     """For each member that has replaced a damaged one in a game with a server, the id of the first one."""
     seniors: tuple[bytes, ...] = ()
     """The players who were seated before a latecomer took a vacated seat, ranked for ownership."""
+    script: ScriptState | None = None
+    """None unless the game has a server script, and has had a host with a newer library than 0.7.0."""
+
+    @property
+    def is_gathering(self) -> bool:
+        """See `ScriptState.is_gathering`."""
+        return self.script is not None and self.script.is_gathering
+
+    def is_undecided(self, player_id: bytes) -> bool:
+        """See `ScriptState.undecided`."""
+        return self.script is not None and player_id in self.script.undecided
 
     @property
     def stage(self) -> int:
@@ -249,9 +278,9 @@ class RoomState:
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
         strangers = [each for each in people if each.id in self.watchers and each.id in self.unapproved]
         seated = {each.id: each for each in players if not each.has_left}
-        seniors = [seated[key] for key in self.seniors if key in seated]
+        seniors = [seated[key] for key in self.seniors if key in seated and self.script is None]
         ranked = [each for each in (*seniors, *people) if each not in strangers]
-        ranked.sort(key=lambda each: not each.is_connected)
+        ranked.sort(key=lambda each: (not each.is_connected, self.is_undecided(each.id)))
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]
         owners += [each for each in ranked if each.id in self.watchers and each.id in self.gateways]  # the screens
         if not any(each.is_connected and not each.is_guest for each in owners):
@@ -305,7 +334,8 @@ class RoomState:
         if self.phase == "over" or not self.free_seats(game):
             return None
         room = self
-        if len(players) < game.max_players and not own:
+        must_reuse = own or (vacated and self.script is not None)  # a script expects seats 0 and 1 in a duel
+        if len(players) < game.max_players and not must_reuse:
             players.append(player)
         else:
             room = self._with_seniors()

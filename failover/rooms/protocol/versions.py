@@ -19,5 +19,7 @@ ENDED_VERSION = 65_535
 """Replaces `Game.version` in the encoding of an ended game, which failover 0.6.0 would otherwise keep serving."""
 EXTENDED_VERSION = 65_534
 """Does the same if `RoomState.is_extended`. A host with failover 0.7.0 drops the fields that its types lack."""
+SCRIPT_LEVEL = 2
+"""The lowest feature level of a game with a server script. It locks out 0.7.0, which would drop `ScriptState`."""
 OWN_SERVER_SUFFIX = "+hosting"
 """Ends the id of a game with its own server. The rules of a room with the same id must not run on its saves."""

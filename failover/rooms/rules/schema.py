@@ -149,6 +149,9 @@ class Schema:
     shows_world = True
     """Whether the players read anything that changes with `WORLD_FIELDS`."""
 
+    has_script = False
+    """Whether the library runs the game's server script."""
+
     def __init__(
         self,
         kind: type[Game[Any]],

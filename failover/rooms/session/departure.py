@@ -29,6 +29,8 @@ def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
     room = latest.room
     if link.state is LinkState.ENTERED and link.member is not None:
         room = link.member.state.room  # a first save can be confirmed before another task has published it
+    if room.is_gathering and room.match == 1:
+        return True
     can_resume = room.phase == "playing" or (room.phase == "over" and schema.lobby is not None)
     is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
     return not (can_resume and is_needed)

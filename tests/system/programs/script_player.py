@@ -1,8 +1,8 @@
 """A player whose game has a server script. Usage: OPTIONS, a JSON object for `share_hosting`.
 
 It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
-and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `restart`, `wait SECONDS`
-and `limit BYTES_PER_S`.
+and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `restart`, `leave`,
+`wait SECONDS` and `limit BYTES_PER_S`. The option `has_lobby` gives a new game the lobby of `launch`.
 """
 
 import json
@@ -36,6 +36,7 @@ def obey(hosting):
     for line in sys.stdin:
         command, _, argument = line.strip().partition(" ")
         if command == "status":
+            prompt = hosting.prompt
             status = {
                 "code": hosting.ticket,
                 "host": hosting.host_name,
@@ -44,7 +45,8 @@ def obey(hosting):
                 "next_host": hosting.next_host_name,
                 "has_votes": hosting._room.survives_crash,
                 "is_closed": hosting.is_closed,
-                "prompt": hosting.prompt and hosting.prompt.text,
+                "prompt": prompt and prompt.text,
+                "choices": [each.name for each in prompt.choices] if prompt else [],
                 "survives_crash": hosting.survives_crash,
                 "failures_survived": hosting.failures_survived,
             }
@@ -57,6 +59,8 @@ def obey(hosting):
             tunnel.DIRECT_BYTES_PER_S = float(argument)
         elif command == "restart":
             hosting.restart_server()
+        elif command == "leave":
+            hosting.leave()
         elif command == "choose":
             hosting.prompt.find(argument).choose()
         else:
@@ -64,8 +68,13 @@ def obey(hosting):
 
 
 def main():
+    options = json.loads(sys.argv[1])
+    if options.pop("has_lobby", False):
+        from failover.hosting.player.supervisor import Launch
+
+        options["_launch"] = Launch(has_lobby=True, shares_terminal=False)
     try:
-        with share_hosting("org.example.script", **json.loads(sys.argv[1])) as hosting:
+        with share_hosting("org.example.script", **options) as hosting:
             threading.Thread(target=follow, args=[hosting], daemon=True).start()
             obey(hosting)
     except FailoverError as error:

@@ -56,6 +56,10 @@ class Session:
             status = {"you": self._player.name, "id": self._player.id, "players": players, "pid": os.getpid()}
             return status | {"port": host.address[1], "seats": sorted(world["seats"].values())}
 
+    def table(self, _):
+        seats = {each.name: each.seat for each in host.seats}
+        return {"seat": self._player.seat, "seats": seats, "owner": host.owner.name, "options": host.options}
+
     def add(self, word):
         with lock:
             world["seats"][self._player.id] = self._player.name
@@ -77,6 +81,16 @@ class Session:
         for connection in audience:
             connection.sendall(json.dumps(text).encode() + b"\n")
         return self.add("ended")
+
+    def end_match(self, text):
+        """Like a server whose rules end the match in the middle of a move."""
+        host.end(text, rematch=True)
+        host.end("Only the first call counts.")
+        return self.add("ended")
+
+    def end_match_and_exit(self, text):
+        host.end(text, rematch=True)
+        os._exit(0)
 
     def report_winner(self, _):
         audience.append(self._connection)

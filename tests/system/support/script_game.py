@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import socket
 import sys
 from contextlib import ExitStack, suppress
@@ -64,6 +65,23 @@ class Player(Program):
         since = len(self.output)
         self.type("status")
         return json.loads(self.expect("status: (.*)\n", since)[1])
+
+    def wait_for_prompt(self, pattern):
+        """Return the status once its prompt matches."""
+
+        def find():
+            status = self.status()
+            return re.search(pattern, status["prompt"] or "") and status
+
+        return wait_for(find, lambda: f"the prompt {pattern!r}:\n{self.output[-3000:]}")
+
+    def choose(self, name):
+        wait_for(lambda: name in self.status()["choices"], lambda: f"the choice {name}:\n{self.output[-3000:]}")
+        self.type(f"choose {name}")
+
+    def hang_up(self):
+        while self.clients:
+            self.clients.pop().close()
 
     def set_wait(self, seconds):
         self.type(f"wait {seconds}")

@@ -55,7 +55,7 @@ async def test_an_exit_during_a_short_stall_is_not_a_quit(nursery, autojump_cloc
     changed = Signal()
     client = LaunchedClient(
         ClientCommand("board.py", ("python",), (), {}),
-        "Ada",
+        lambda: ["python"],
         client_end,
         changed,
         trio.lowlevel.current_trio_token(),

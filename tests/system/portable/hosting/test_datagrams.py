@@ -50,7 +50,7 @@ async def route(nursery):
             drains=Drains(),
             is_open=lambda: True,
         )
-        client_end = ClientEnd((), os.urandom)
+        client_end = ClientEnd((), bind_random_pair(os.urandom))
         client_end.use(server_end.connect_locally(b"Ada"))
         nursery.start_soon(client_end.run)
         with closing(server_end):
