@@ -44,7 +44,7 @@ class ScriptProcess:
         setting: messages.Setting,
         changed: Signal,
         on_failure: Callable[[messages.Failed], None],
-        is_terminal_taken: Callable[[], bool] | None,
+        is_terminal_taken: Callable[[], bool] | None = None,
     ) -> None:
         self.stamps = command.read_stamps()
         self.source_digest = command.read_digest()

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 from failover.rooms.protocol.clock import GameClock
 from failover.rooms.protocol.released import public_id_for
-from failover.rooms.protocol.state import Claim, FormerPhone, Guest
+from failover.rooms.protocol.state import Claim, FormerPhone, Guest, ScriptState
 
 
 def with_later_fields(room):
@@ -26,4 +26,5 @@ def with_later_fields(room):
         unapproved={b"Eve": True},
         first_ids={b"Ada": b"first"},
         seniors=(b"Ada",),
+        script=ScriptState(b"options", is_gathering=True, result="Ada wins.", undecided=(b"Ada",)),
     )
