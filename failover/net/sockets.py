@@ -12,6 +12,7 @@ import errno
 import ipaddress
 import socket
 import sys
+import threading
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -37,6 +38,8 @@ DATAGRAM_READ_SIZE = 2048
 
 It exceeds the largest valid datagram, so that an oversized one is detected rather than truncated to a valid size.
 """
+network_cut = threading.Event()
+"""While this is set, every `UdpTransport` of the process drops all datagrams; see `failover.rooms.tryout`."""
 _new_tuple = tuple.__new__
 """Creates an `Address` without calling its constructor, which is written in Python and takes twice as long."""
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
@@ -113,6 +116,8 @@ class UdpTransport:
 
     def send(self, data: bytes, address: Address) -> None:
         """Send one datagram. Errors are counted in `counters` instead of being raised."""
+        if network_cut.is_set():
+            return
         ip, port = address
         if self._is_ipv6 and ":" not in ip:
             ip = f"::ffff:{ip}"
@@ -132,6 +137,8 @@ class UdpTransport:
                 if error.errno == errno.EBADF:
                     return None
                 self._count("receive", error)
+                continue
+            if network_cut.is_set():
                 continue
             ip = name[0]
             if self._is_ipv6:

@@ -21,7 +21,7 @@ import trio
 from failover import inherited_files
 from failover.logs import player_logger
 from failover.net.datagram import EXIT_NOTICE_HEADER, EXIT_NOTICE_SIZE
-from failover.net.sockets import Transport, UdpTransport
+from failover.net.sockets import Transport, UdpTransport, network_cut
 from failover.node.hosting.watchdog import READY
 from failover.node.hosting.watchdog_command import watchdog_command
 from failover.node.runtime.context import NodeContext
@@ -188,6 +188,8 @@ def _datagrams(context: NodeContext, secret: bytes) -> bytes:
 
     Voters come first, because they elect the next host.
     """
+    if network_cut.is_set():
+        return b"\n"
     membership = context.loop.engine.view.membership
     members = [*sorted(membership.all_voters), *sorted(membership.learners)] if membership else []
     prepared = context.loop.with_peers(lambda peers, _: peers.prepare_exit_notices(members, secret))

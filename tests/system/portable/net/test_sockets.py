@@ -7,6 +7,7 @@ import random
 import socket
 import sys
 import time
+from contextlib import closing
 
 import pytest
 import trio
@@ -14,7 +15,7 @@ import trio
 from failover.errors import BadAddress, PortInUse
 from failover.net.addresses import Address
 from failover.net.peers import Peers
-from failover.net.sockets import Transport, UdpTransport
+from failover.net.sockets import Transport, UdpTransport, network_cut
 from tests.support.waiting import DEADLINE_S, until
 from tests.system.support.wine import not_on_wine
 from tests.unit.net.support.memory_network import CLUSTER, CODEC, SECRETS, append, notice
@@ -38,6 +39,25 @@ def build(number: int, transport: Transport) -> Peers:
         private_key=bytes([number]) * 32, cluster=CLUSTER, secrets=SECRETS, name="", incarnation=1,
         previous_incarnation=0, codec=CODEC, transmit=transport.send, entropy=dice.randbytes,
     )  # fmt: skip
+
+
+async def test_a_cut_network_drops_datagrams_in_both_directions():
+    with closing(UdpTransport("127.0.0.1")) as transport, socket.socket(type=socket.SOCK_DGRAM) as peer:
+        peer.bind(("127.0.0.1", 0))
+        peer.settimeout(DEADLINE_S)
+        address = Address(*peer.getsockname())
+        network_cut.set()
+        try:
+            transport.send(b"lost", address)
+            peer.sendto(b"lost", transport.address)
+            await transport.wait_readable()
+            assert transport.receive_nowait() is None
+        finally:
+            network_cut.clear()
+        transport.send(b"restored", address)
+        peer.sendto(b"restored", transport.address)
+        assert peer.recv(100) == b"restored"
+        assert await until(transport.receive_nowait) == (b"restored", address)
 
 
 async def test_two_members_talk_over_real_sockets():
