@@ -10,22 +10,20 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import click
 from click.core import ParameterSource
 
-from failover.cli import tryout_reaper
-from failover.cli.tryout_terminal import Terminal, read_text
-from failover.rooms.tryout import PHONE, player_environment
+from failover.cli.tryout_terminal import CUT_KEY, Terminal, read_text
+from failover.rooms.tryout import PHONE
 from failover.rooms.tryout_folder import Tryout
+from failover.testing.tryout.processes import NAMES, Process, Processes, write_line
 from failover.util.portability import shutdown_signals
 
-NAMES = ("Ada", "Ben", "Cyn", "Dev", "Eve", "Fay", "Gus", "Hal")
 COLORS = ("cyan", "green", "magenta", "yellow", "bright_blue", "bright_red", "bright_cyan", "bright_green")
 QUIET_S, HOLD_S = 0.03, 0.3
 """Output is printed once its player has been quiet for `QUIET_S`, so that the lines of a board stay together.
@@ -35,7 +33,7 @@ A steady stream, or a prompt without a newline, is printed after `HOLD_S`.
 HEAD_START_S = 2.0
 """How long the first player runs alone, unless its program asks for a room or exits before that."""
 HOST_WAIT_S = 5.0
-"""How long `k` waits for a room that has just changed to have a host, and to be able to survive its crash."""
+"""How long a key waits for a room that has just changed to have a host, and to be able to survive its crash."""
 
 
 @click.command("try", context_settings={"allow_interspersed_args": False})
@@ -63,6 +61,10 @@ def try_(
     you press Esc or enter an empty line. `q` or Ctrl+C quits. If the standard input is not a terminal, each line
     is one command, such as `k` or `2 ready`.
 
+    To cut a player's network, press `c`, type the player's number or nothing for the host, and press Enter. The
+    same keys with that number restore it, and `r` restores all. The cut drops the library's datagrams, which carry
+    a server script's traffic too. It does not affect phones, a custom `transport`, or the game's own sockets.
+
     Press `i` for the host's tick rate, the size of the state, and the host's upload to all other players together.
     For a real-time game, that line also appears once for each host.
 
@@ -83,42 +85,12 @@ def try_(
         raise click.ClickException(f"cannot find {program}; name a Python file, as in: failover try play.py")
     for each in shutdown_signals():
         signal.signal(each, signal.default_int_handler)
-    folder, terminal = Path(tempfile.mkdtemp(prefix="failover-try-")), Terminal()
+    terminal = Terminal()
     command = ["-m", program, *arguments] if is_module else [program, *arguments]
     expects_phone = click.get_current_context().get_parameter_source("players") is ParameterSource.DEFAULT
-    with (
-        suppress(KeyboardInterrupt),
-        _start_python(["-P", tryout_reaper.__file__, str(folder)], {}, has_console=False) as reaper,
-        terminal.single_keys(),
-    ):
-        names = NAMES[:players]
-        party = Party(
-            command, names, wait_s, timeout_factor, folder, terminal, reaper, expects_phone=expects_phone
-        )
+    with suppress(KeyboardInterrupt), closing(Processes(wait_s)) as processes, terminal.single_keys():
+        party = Party(command, NAMES[:players], timeout_factor, processes, terminal, expects_phone=expects_phone)
         sys.exit(party.run())
-
-
-def _start_python(
-    arguments: Sequence[str], variables: dict[str, str], *, has_console: bool = True, **options: Any
-) -> subprocess.Popen[bytes]:
-    """Start this Python with a pipe as its input, in a process group that Ctrl+C does not reach."""
-    python, environment = sys.executable, {**os.environ, **variables}
-    if sys.platform == "win32":
-        # A virtual environment's python.exe only launches the interpreter, and killing it would not be a crash of
-        # the game. `multiprocessing` bypasses the launcher in the same way.
-        if (base := getattr(sys, "_base_executable", python)) != python:
-            python, environment["__PYVENV_LAUNCHER__"] = base, python
-        console = 0 if has_console else subprocess.DETACHED_PROCESS
-        options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP | console
-    return subprocess.Popen(  # noqa: S603 - running the user's program is the purpose
-        [python, *arguments], stdin=subprocess.PIPE, bufsize=0, env=environment, start_new_session=True, **options
-    )
-
-
-def _write_line(process: subprocess.Popen[bytes], line: object) -> None:
-    assert process.stdin is not None
-    with suppress(OSError):  # the process has exited
-        process.stdin.write(f"{line}\n".encode())
 
 
 def _label(name: str) -> str:
@@ -130,7 +102,7 @@ class Run:
     """One process of a player."""
 
     player: Tryout
-    process: subprocess.Popen[bytes]
+    process: Process
     writer: ThreadPoolExecutor = field(default_factory=lambda: ThreadPoolExecutor(1))
     """Writes the input, which would block the command if the program did not read it."""
     output: str = ""
@@ -147,20 +119,18 @@ class Party:
         self,
         command: list[str],
         names: Sequence[str],
-        wait_s: float,
         timeout_factor: float,
-        folder: Path,
+        processes: Processes,
         terminal: Terminal,
-        reaper: subprocess.Popen[bytes],
         *,
         expects_phone: bool,
     ) -> None:
-        self._command, self._wait_s, self._terminal, self._reaper = command, wait_s, terminal, reaper
-        self._folder, self._names, self._timeout_factor = folder, names, timeout_factor
+        self._command, self._processes, self._terminal = command, processes, terminal
+        self._names, self._timeout_factor = names, timeout_factor
         self._players: list[Tryout] = []
         self._expects_phone = expects_phone
         """Whether to keep a seat for a phone, if the game turns out to have guests."""
-        self._phone = Tryout(folder, PHONE)
+        self._phone = Tryout(processes.folder, PHONE)
         self._capacity = 0
         """How many of the command's players the room holds, or 0 until a player has asked for it."""
         self._running: dict[str, Run] = {}
@@ -189,11 +159,13 @@ class Party:
         return int(self._has_failed)
 
     def _on_key(self, key: str, line: str) -> None:
-        if key in self._terminal.prompts:
+        if key == CUT_KEY:
+            self._toggle_cut(line.strip())
+        elif key in self._terminal.prompts:
             self._terminal.print(self._terminal.prompts[key] + line)
             for name in self._running if key == "a" else [NAMES[int(key) - 1]]:
                 if run := self._running.get(name):
-                    run.writer.submit(_write_line, run.process, line)
+                    run.writer.submit(write_line, run.process, line)
                 else:
                     self._report(f"{name} is not running. Press r to restart.")
         elif key == "k":
@@ -203,38 +175,43 @@ class Party:
                 self._report("There are no figures yet. They need a match that has run for a few seconds.")
         elif key == "s" and self._phone.marker("expected").exists():
             self._phone.mark(expected=False)
-        elif key in ("r", "e", "n"):
-            if key != "r":
-                self._kill(*self._running.values())
+        elif key == "r":
+            self._revive()
+        elif key in ("e", "n"):
+            self._kill(*self._running.values())
             self._restart(is_new=key == "n")
         else:
             self._print_keys()
 
     def _print_keys(self) -> None:
         numbers = f"1-{len(self._players)}" if len(self._players) > 1 else "1"
-        self._report(f"k: kill host  r: revive  e: restart all  n: new game  {numbers}, a: type  i: info  q: quit")
+        self._report("k: kill host  c: cut network  r: revive  e: restart all  n: new game")
+        self._report(f"{numbers}, a: type  i: info  q: quit")
 
     def _show_figures(self, run: Run) -> bool:
         """Print a player's figures as the host, and return whether there are any."""
-        try:
-            figures = run.player.marker("figures").read_text()
-        except OSError:
-            return False
-        self._report(f"{run.player.name} hosts: {figures}. Press i to update.")
-        run.has_shown_figures = True
-        return True
+        if figures := run.player.read("figures"):
+            self._report(f"{run.player.name} hosts: {figures}. Press i to update.")
+            run.has_shown_figures = True
+        return bool(figures)
+
+    def _revive(self) -> None:
+        cut_off = [each for each in self._players if each.is_cut_off]
+        for player in cut_off:
+            self._set_cut(player, is_cut=False)
+        if len(self._running) < len(self._players):
+            self._restart(is_new=False)
+        elif not cut_off:
+            self._report("All players are running. Press e to restart them.")
 
     def _restart(self, *, is_new: bool) -> bool:
         """Start the players who are not running. Return False if the program exited before it opened a room."""
         if is_new:
-            folder = Path(tempfile.mkdtemp(dir=self._folder))
+            folder = Path(tempfile.mkdtemp(dir=self._processes.folder))
             self._players, self._capacity = [Tryout(folder, name) for name in self._names], 0
             self._phone = Tryout(folder, PHONE)
             self._phone.mark(expected=self._expects_phone)
         absent = [each for each in self._players if each.name not in self._running]
-        if not absent:
-            self._report("All players are running. Press e to restart them.")
-            return True
         absent.sort(key=lambda each: not each.has_saved_room)  # the others can join only a room that is running
         order, first = [each.name for each in absent], absent[0]
         self._has_failed = False
@@ -250,7 +227,7 @@ class Party:
         for player in absent[1:]:
             self._start(player, order)
         prompts = {str(number): f"to {each.name}> " for number, each in enumerate(self._players, 1)}
-        self._terminal.prompts |= prompts | {"a": "to all> "}
+        self._terminal.prompts |= prompts | {"a": "to all> ", CUT_KEY: "cut or restore (Enter: the host)> "}
         self._report(f"Started {', '.join(each.name for each in absent)}{' in a new game' if is_new else ''}.")
         if is_new:
             self._print_keys()
@@ -283,47 +260,61 @@ class Party:
 
     def _start(self, player: Tryout, order: list[str]) -> None:
         command = [player.name if each == "NAME" else each for each in self._command]
-        variables = player_environment(player, order, self._wait_s) | {"PYTHONUNBUFFERED": "1"}
-        variables["PYTHONIOENCODING"] = "utf-8:backslashreplace"
+        variables = {}
         if "SDL_VIDEO_WINDOW_POS" not in os.environ:  # pygame would center all windows on top of each other
             number = NAMES.index(player.name)
             variables["SDL_VIDEO_WINDOW_POS"] = f"{40 + 120 * number},{60 + 60 * number}"
-        process = _start_python(command, variables, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        _write_line(self._reaper, process.pid)
+        process = self._processes.start(player, order, command, variables, subprocess.PIPE)
         run = self._running[player.name] = Run(player, process)
         threading.Thread(target=self._watch, args=[run], daemon=True).start()
 
-    def _kill_host(self) -> None:
+    def _find_host(self) -> Run | None:
+        """Return the host of the players whose network works, or report that there is none."""
+
+        def online() -> list[Run]:
+            return [run for run in self._running.values() if not run.player.is_cut_off]
+
         def hosts() -> list[Run]:
-            return [run for run in self._running.values() if run.player.marker("host").exists()]
+            return [run for run in online() if run.player.marker("host").exists()]
 
         def is_settled() -> bool:
-            is_safe = all(run.player.marker("safe").exists() for run in self._running.values())
-            return not self._running or (len(hosts()) == 1 and (is_safe or len(self._running) == 1))
+            is_safe = all(run.player.marker("safe").exists() for run in online())
+            return not online() or (len(hosts()) == 1 and (is_safe or len(online()) == 1))
 
         self._wait_until(is_settled, HOST_WAIT_S)
         for run in hosts():
+            return run
+        self._report("No player is the host right now.")
+        return None
+
+    def _kill_host(self) -> None:
+        if run := self._find_host():
             self._kill(run)
             self._report(f"Killed {run.player.name}, the host. Press r to revive.")
-            return
-        self._report("No player is the host right now.")
+
+    def _toggle_cut(self, number: str) -> None:
+        by_number = {str(NAMES.index(name) + 1): run for name, run in self._running.items()}
+        if number and number not in by_number:
+            self._report(f"No running player has the number {number}.")
+        elif run := by_number.get(number) or self._find_host():
+            self._set_cut(run.player, is_cut=not run.player.is_cut_off)
+
+    def _set_cut(self, player: Tryout, *, is_cut: bool) -> None:
+        player.mark(cut=is_cut)
+        if is_cut:
+            self._report(f"Cut {player.name}'s network. Press r to restore it.")
+        else:
+            self._report(f"Restored {player.name}'s network.")
 
     def _kill(self, *runs: Run) -> None:
-        """Kill players, but not their watchdogs, which report the crash to the other players."""
+        self._processes.kill(*(run.process for run in runs))
         for run in runs:
-            if sys.platform != "win32" and run.process.poll() is None:
-                with suppress(OSError):
-                    os.killpg(run.process.pid, signal.SIGKILL)
-            run.process.kill()
-        for run in runs:
-            run.process.wait()
             self._forget(run)
 
     def _forget(self, run: Run) -> None:
         self._print_output(run, is_complete=True)
         del self._running[run.player.name]
-        run.player.mark(expected=False, capacity=False, minimum=False, seats=False, constants=False)
-        run.player.mark(entering=False, host=False, safe=False, figures=False, loop=False)
+        run.player.clear()
         assert run.process.stdin is not None
         run.writer.submit(run.process.stdin.close)
         run.writer.shutdown(wait=False)
@@ -395,6 +386,4 @@ class Party:
 
 def _read_number(player: Tryout, kind: str = "capacity") -> int:
     """Return the number in a marker file, or 0 until the player's program has asked for a room."""
-    with suppress(OSError, ValueError):
-        return int(player.marker(kind).read_text())
-    return 0
+    return int(player.read(kind) or 0)

@@ -21,6 +21,8 @@ else:
 ENABLE_LINE_INPUT, ENABLE_ECHO_INPUT = 2, 4
 ESCAPE_SEQUENCE = re.compile(r"\x1b[\[O][0-9;]*[A-Za-z~]")
 """What an arrow key or a function key sends. Its digits and letters must not count as key presses."""
+CUT_KEY = "c"
+"""Its prompt takes a single line, unlike those that lead to a player's input."""
 
 
 def read_text(read: Callable[[int], bytes]) -> Iterator[str]:
@@ -105,7 +107,7 @@ class Terminal:
         if line or not self._has_sent_line:  # an empty first line answers a game's "Press Enter"
             yield self._prompt_key, line.removeprefix(" ")
         self._has_sent_line = True
-        if not line or not self.is_interactive:
+        if not line or not self.is_interactive or self._prompt_key == CUT_KEY:
             self._close_prompt()
 
     def _close_prompt(self) -> None:

@@ -11,6 +11,7 @@ from typing import Any, NoReturn
 import trio
 
 import failover
+from failover.net.sockets import network_cut
 from failover.rooms.game import has_guests
 from failover.rooms.player.figures import measure_host
 from failover.rooms.player.link import Link
@@ -24,6 +25,8 @@ POLL_S = 0.05
 BREAKPOINT_MAX_S = 86_400.0
 PHONE = "phone"
 """The name under which the folder has a marker for the phone."""
+OWN_NETWORK_OPTIONS = ("bind", "relay", "addresses", "transport", "surroundings")
+"""A program that passes one of these is not confined to loopback."""
 
 
 def player_environment(player: Tryout, order: Sequence[str], wait_s: float) -> dict[str, str]:
@@ -37,6 +40,7 @@ async def open_tryout_session(options: RoomOptions) -> AsyncIterator[Session]:
     """Open a session in which the command's room and name replace those that the program has asked for."""
     folder, name, order, wait_s = json.loads(os.environ[VARIABLE])
     me = Tryout(Path(folder), name)
+    _apply_cut(me)  # the network may have been restored since the program closed an earlier room
     deadline = trio.current_time() + wait_s
     starting = [Tryout(me.folder, each) for each in order]
     game = options.schema.game
@@ -115,9 +119,17 @@ async def _read_ticket(folder: Path) -> str | None:
     return None
 
 
+def _apply_cut(me: Tryout) -> None:
+    if me.is_cut_off:
+        network_cut.set()
+    else:
+        network_cut.clear()
+
+
 async def _publish(me: Tryout, link: Link, is_creator: bool) -> NoReturn:
     published = ""
     while True:
+        _apply_cut(me)
         member = link.member
         is_host = member is not None and member.is_host
         me.mark(host=is_host, safe=member is not None and member.survives_crash)
@@ -134,9 +146,7 @@ async def _publish_figures(me: Tryout, options: RoomOptions, link: Link) -> NoRe
     me.mark(loop=options.has_loop)
     while True:
         if figures := await measure_host(options.schema, link):
-            with suppress(OSError):  # on Windows, while the command reads the file
-                me.marker("tmp").write_text(figures)
-                me.marker("tmp").replace(me.marker("figures"))
+            me.write("figures", figures)
         else:
             me.mark(figures=False)
 
@@ -154,7 +164,7 @@ def _kept_local(options: dict[str, Any]) -> dict[str, Any]:
     A game with guests still serves them on every interface, so that the author can try it on a phone.
     """
     options = options | {name: 0 for name in ("port", "guest_port") if options.get(name)}  # they cannot be shared
-    if any(options.get(each) for each in ("bind", "relay", "addresses", "transport", "surroundings")):
+    if any(options.get(each) for each in OWN_NETWORK_OPTIONS):
         return options
     settings = replace(options.get("settings") or failover.Settings(), lan_discovery=False)
     surroundings = failover.Surroundings(open_lan_sockets=_NoLan)

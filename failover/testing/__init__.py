@@ -1,9 +1,10 @@
-"""Tools for testing an application's failover: a deterministic simulator and correctness checkers.
+"""Tools for testing an application's failover: real processes, a deterministic simulator and checkers.
 
     checkers.py          invariant checkers: one host, one committed log, one vote per term
     linearizability/     check_linearizable: compares a history of operations with a sequential model
     determinism/         check_deterministic: compares a state machine's results in two processes
     checked.py           Checked: a wrapper that checks determinism while the application runs
+    tryout/              run_script: runs a server script's players; `failover try` shares processes.py
 
     simulation/          simulate: runs real members on simulated computers, in virtual time
         simulate.py          the public entry point
@@ -49,6 +50,7 @@ from failover.testing.linearizability.models import (
 from failover.testing.simulation.faults import FaultKind, Faults
 from failover.testing.simulation.simulate import Report, simulate
 from failover.testing.simulation.simulated_network import Link
+from failover.testing.tryout.script_game import ScriptGame, ScriptPlayer, run_script
 
 __all__ = [
     "ANY_REPLY",
@@ -76,6 +78,8 @@ __all__ = [
     "Register",
     "Report",
     "Result",
+    "ScriptGame",
+    "ScriptPlayer",
     "Undecided",
     "Verdict",
     "Violation",
@@ -85,5 +89,6 @@ __all__ = [
     "check_linearizable",
     "check_order",
     "fake_member_id",
+    "run_script",
     "simulate",
 ]

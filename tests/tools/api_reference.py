@@ -150,9 +150,11 @@ PAGES = {
     ),
     "testing": Page(
         "failover.testing",
-        "A deterministic cluster simulator, and checkers for determinism and linearizability."
-        " [Test your failover](../../low-level/testing.md) has examples.",
-        "Checked simulate Faults FaultKind Link Report check_deterministic Command DeterminismReport"
+        "Real players for a server script, a deterministic cluster simulator, and checkers for determinism and"
+        " linearizability. [Test a server script](../../hosting/testing.md) and"
+        " [Test your failover](../../low-level/testing.md) have examples.",
+        "run_script ScriptGame ScriptPlayer"
+        " Checked simulate Faults FaultKind Link Report check_deterministic Command DeterminismReport"
         " fake_member_id"
         " History Operation Outcome ANY_REPLY check_linearizable check_exactly_once check_order Result Verdict"
         " Violation NoProgress Undecided Model Register Read Write CompareAndSet KeyValue Get Put CompareAndPut"

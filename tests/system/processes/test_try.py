@@ -12,6 +12,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.program import Program
@@ -266,6 +267,41 @@ def test_a_game_survives_a_kill_and_an_edit_and_leaves_nothing_behind(start, tmp
     assert not rooms_folder.exists()
     assert observer.bound_ips() <= {"127.0.0.1", "::1"}
     wait_for(lambda: not any(map(is_running, processes)), "the players to exit")
+
+
+WATCHER = """
+import sys
+from failover.hosting import share_hosting
+from failover.rooms import Game, create_room
+
+class Idle(Game[int]):
+    id = "org.example.idle"
+
+    def setup(self, ctx):
+        return 0
+
+if "room" in sys.argv:
+    game = create_room(Idle, name="Me")
+else:
+    game = share_hosting(Idle.id, server="server.py")
+while True:
+    for event in game.poll(1):
+        print(type(event).__name__)
+"""
+
+
+@pytest.mark.parametrize("kind", ["room", "script"])
+def test_a_cut_pauses_a_game_of_two_until_the_network_is_restored(start, tmp_path, kind):
+    (tmp_path / "server.py").write_text(readme.GOLD_SERVER, encoding="utf-8")
+    game = start(WATCHER, "--players=2", "game.py", kind)
+    game.expect("c: cut network")
+    game.type("c 3")
+    game.expect("No running player has the number 3")
+    for cut, restore in (("c", "r"), ("c 2", "c 2")):
+        game.type(cut)
+        game.expect(r"Cut \w+'s network", r"Ada \| Paused", r"Ben \| Paused")
+        game.type(restore)
+        game.expect(r"Restored \w+'s network", r"Ada \| Resumed", r"Ben \| Resumed")
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudoterminal")

@@ -180,11 +180,12 @@ def wait_until_hosting(first, *others):
     wait_for(is_hosting, f"{first.name} to become the host")
 
 
-def wait_until_gone(processes):
-    def is_gone(process):
-        with suppress(psutil.NoSuchProcess):
-            return not process.is_running() or process.status() == psutil.STATUS_ZOMBIE
-        return True
+def is_gone(process):
+    with suppress(psutil.NoSuchProcess):
+        return not process.is_running() or process.status() == psutil.STATUS_ZOMBIE
+    return True
 
+
+def wait_until_gone(processes):
     assert processes
     wait_for(lambda: all(map(is_gone, processes)), lambda: f"the end of {processes}")

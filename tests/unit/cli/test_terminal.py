@@ -13,7 +13,7 @@ from failover.util import portability
 def commands(keys, *, is_interactive=True):
     terminal = Terminal()
     terminal.is_interactive = is_interactive
-    terminal.prompts = {"1": "to Ada> ", "2": "to Ben> "}
+    terminal.prompts = {"1": "to Ada> ", "2": "to Ben> ", "c": "cut> "}
     return [command for key in keys for command in terminal.commands(key)]
 
 
@@ -33,6 +33,10 @@ def test_one_backspace_too_many_keeps_the_prompt_open():
 
 def test_an_empty_first_line_is_sent():
     assert commands("2\r2\rk") == [("2", ""), ("2", ""), ("k", "")]
+
+
+def test_a_cut_takes_one_line_and_then_returns_to_single_keys():
+    assert commands("c2\rrc\rk") == [("c", "2"), ("r", ""), ("c", ""), ("k", "")]
 
 
 def test_each_line_of_a_script_is_one_command():

@@ -52,6 +52,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.logs",
         "failover.net.interfaces",
         "failover.net.rate_limit",
+        "failover.net.sockets.network_cut",
         "failover.node.bootstrap.archives",
         "failover.node.bootstrap.join_client.known_cluster",
         "failover.node.bootstrap.startup.open_storage",

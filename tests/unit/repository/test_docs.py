@@ -29,6 +29,7 @@ SAMPLES = {
         "low-level/testing": 3,  # the first two run in simulation/test_simulate.py
         "low-level/unreliable-messages": 1,
     },
+    "system/portable/hosting/test_run_script.py": {"hosting/testing": 1},
     "system/processes/test_bumpers.py": {"rooms/porting": 1},
     "system/processes/test_host_choice.py": {"games/choosing-the-host": 3},
     "system/processes/test_hosting_guide.py": {"hosting/in-process": 2},  # the second: test_bumpers.py

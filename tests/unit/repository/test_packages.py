@@ -40,7 +40,7 @@ ORDERS = {
     "failover.ui": "launcher start_model overlay_model transcript shared_input console terminal theme layout"
     " screen start_view overlay_view pygame pyglet_keyboard pyglet launch_terminal launch_window launching"
     " __init__",
-    "failover.testing": "checkers linearizability determinism checked simulation __init__",
+    "failover.testing": "checkers linearizability determinism checked simulation tryout __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",
 }
