@@ -220,8 +220,8 @@ class ScriptGame:
 
     def _find_host(self) -> ScriptPlayer | None:
         online = self._online()
-        servers = {each._status.server for each in online}
-        return next((each for each in online if servers == {each.name}), None)
+        hosts = {each._status.host for each in online}
+        return next((each for each in online if hosts == {each.name}), None)
 
     def _settle(self) -> None:
         self.wait_until(self._is_settled, "the connected players to reach one server")
@@ -245,12 +245,7 @@ class ScriptGame:
     def _report(self) -> str:
         lines = []
         for player in self.players:
-            if player._process is None:
-                lines.append(f"--- {player.name} is not running")
-            else:
-                state = "cut off" if player._files.is_cut_off else "running"
-                lines.append(
-                    f"--- {player.name} ({state}): {player.prompt or 'no prompt'} {player._status.choices}"
-                )
+            state = "not running" if player._process is None else player._status
+            lines.append(f"--- {player.name}: {state}")
             lines += player.output.splitlines()[-REPORTED_LINES_MAX:]
         return "\n".join(lines)

@@ -15,6 +15,7 @@ import pytest
 from tests.support import readme
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S, wait_for
+from tests.system.support import launched
 from tests.system.support.program import Program
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing", "rooms_folder")
@@ -302,6 +303,24 @@ def test_a_cut_pauses_a_game_of_two_until_the_network_is_restored(start, tmp_pat
         game.expect(r"Cut \w+'s network", r"Ada \| Paused", r"Ben \| Paused")
         game.type(restore)
         game.expect(r"Restored \w+'s network", r"Ada \| Resumed", r"Ben \| Resumed")
+
+
+def test_players_in_the_terminal_get_through_a_rematch(start, tmp_path):
+    source = (launched.GAME / "server.py").read_text(encoding="utf-8")
+    (tmp_path / "server.py").write_text(source.replace(' clicks.")', ' clicks.", rematch=True)'), encoding="utf-8")
+    play = launched.write_play(tmp_path, server="server.py")
+    game = start(play.read_text(encoding="utf-8"), "--players=2", "game.py")
+    game.expect(r"Ada \| client started", r"Ben \| client started")
+    game.type("1 connect")
+    game.type("1 send click")
+    game.type("1 send end")
+    game.expect(r"Ada \| .*took 1 clicks", r"Ben \| .*took 1 clicks", r"Ada \| .*/again", r"Ben \| .*/again")
+    game.type("a /again")
+    game.expect(r"Ada \| .*/start", r"Ben \| .*Waiting for Ada")
+    game.type("1 /start")
+    game.expect(r"Ada \| client started", r"Ben \| client started")
+    game.type("2 connect")
+    game.expect(r"Ben \| clicks 0")
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="needs a pseudoterminal")

@@ -118,6 +118,30 @@ def test_a_kick_makes_room_in_a_full_game():
         assert ask(dev, "status")["players"] == ["Ada", "Dev"]
 
 
+def test_a_rematch_has_a_new_world_and_the_same_options_even_after_a_crash_in_the_lobby():
+    with run_script([SERVER, "--flag"], server_options={"size": 10}, timeout_s=DEADLINE_S) as game:
+        ada, ben, cyn = game.players
+        address = ben.address
+        ask(ben, "add first")
+        with closing(Client(socket.create_connection(address))) as client:
+            client.send("end_match Ben wins.")
+            for player in game.players:
+                game.wait_for_prompt(player, "Ben wins.")
+        game.choose(cyn, "quit")
+        game.choose(ben, "again")
+        game.wait_for_prompt(ben, "In the lobby")
+        game.crash(ada)
+        game.choose(ben, "start")
+        assert game.wait_for_host() is ben
+        assert ben.address == address
+        assert ask(ben, "add second") == ["second"]
+        assert ask(ben, "table")["options"] == {"size": 10}
+
+        game.revive(cyn)
+        game.wait_for_prompt(cyn, "")
+        assert ask(cyn, "table")["seat"] == 2
+
+
 def test_a_timeout_shows_the_prompts_and_the_traceback(tmp_path):
     script = tmp_path / "server.py"
     script.write_text(readme.GOLD_SERVER.replace("for _ in moves:", "for _ in 1 / 0:"), encoding="utf-8")
@@ -131,7 +155,7 @@ def test_a_timeout_shows_the_prompts_and_the_traceback(tmp_path):
         with pytest.raises(NoProgress, match="waited 0 s for Ada's prompt to contain 'wins'") as caught:
             game.wait_for_prompt(ada, "wins")
     assert "for _ in 1 / 0:" in str(caught.value)
-    assert "--- Ben (cut off): The game is paused: waiting for Ada" in str(caught.value)
+    assert "--- Ben: Status(prompt='The game is paused: waiting for Ada" in str(caught.value)
 
 
 def test_a_failed_assertion_shows_the_output_and_leaves_nothing_behind(temporary):
