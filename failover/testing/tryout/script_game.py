@@ -26,7 +26,7 @@ def run_script(
     server: str | os.PathLike[str] | Sequence[str | os.PathLike[str]],
     *,
     players: int | None = None,
-    timeout_s: float = 30.0,
+    timeout_s: float = 60.0,
     **options: Any,
 ) -> Iterator[ScriptGame]:
     """Run a server script's players as real processes on loopback, for the duration of a `with` block.
@@ -38,7 +38,8 @@ def run_script(
     Args:
         server: As for `share_hosting`. A script's path is relative to the working directory.
         players: How many players to start, up to 8. The default is three, or `max_players` if that is less.
-        timeout_s: How long each wait may take before it raises `NoProgress`.
+        timeout_s: How long each wait may take before it raises `NoProgress`. After a cut, the players occasionally
+            need up to 40 seconds to find their direct paths again.
         options: Further arguments for `share_hosting`, such as `version`. They must be picklable.
     """
     if fixed := sorted(options.keys() & {"name", "code", *OWN_NETWORK_OPTIONS}):

@@ -14,7 +14,7 @@ import pytest
 from failover import Refused, UsageError
 from failover.testing import NoProgress, run_script
 from tests.support import readme
-from tests.support.waiting import DEADLINE_S, PROGRAM_DEADLINE_S, wait_for
+from tests.support.waiting import PROGRAM_DEADLINE_S, wait_for
 from tests.system.support.program import Program
 from tests.system.support.script_game import PROGRAMS, Client, is_gone, wait_until_gone
 
@@ -25,7 +25,7 @@ HANGING_TEST = f"""
 import time
 from failover.testing import run_script
 
-with run_script({str(SERVER)!r}, players=2, timeout_s={DEADLINE_S}):
+with run_script({str(SERVER)!r}, players=2):
     print("running", flush=True)
     time.sleep(3600)
 """
@@ -57,7 +57,7 @@ def test_the_sample_passes_as_printed(tmp_path):
 
 
 def test_a_crash_is_a_kill_and_the_same_player_returns(observer, rooms_folder, temporary):
-    with run_script(SERVER, max_players=2, timeout_s=DEADLINE_S) as game:
+    with run_script(SERVER, max_players=2) as game:
         ids = [each.player_id for each in game.players]
         ask(game.wait_for_host(), "add gold")
         crashed = game.crash_host()
@@ -77,7 +77,7 @@ def test_a_crash_is_a_kill_and_the_same_player_returns(observer, rooms_folder, t
 
 
 def test_a_cut_pauses_both_sides_who_can_split_the_game_and_rejoin():
-    with run_script(SERVER, players=2, timeout_s=DEADLINE_S) as game:
+    with run_script(SERVER, players=2) as game:
         ada, ben = game.players
         game.cut_off(ben)
         game.wait_for_prompt(ada, "waiting for Ben")
@@ -95,7 +95,7 @@ def test_a_cut_pauses_both_sides_who_can_split_the_game_and_rejoin():
 
 
 def test_a_crash_is_not_reported_through_a_cut():
-    with run_script(SERVER, players=2, timeout_s=DEADLINE_S) as game:
+    with run_script(SERVER, players=2) as game:
         host = game.wait_for_host()
         (other,) = set(game.players) - {host}
         game.cut_off(host)
@@ -106,7 +106,7 @@ def test_a_crash_is_not_reported_through_a_cut():
 
 
 def test_a_kick_makes_room_in_a_full_game():
-    with run_script(SERVER, max_players=2, timeout_s=DEADLINE_S) as game:
+    with run_script(SERVER, max_players=2) as game:
         ada, ben = game.players
         with pytest.raises(NoProgress, match=r"(?s)Cyn exited.*full"):
             game.add_players()
@@ -119,7 +119,7 @@ def test_a_kick_makes_room_in_a_full_game():
 
 
 def test_a_rematch_has_a_new_world_and_the_same_options_even_after_a_crash_in_the_lobby():
-    with run_script([SERVER, "--flag"], server_options={"size": 10}, timeout_s=DEADLINE_S) as game:
+    with run_script([SERVER, "--flag"], server_options={"size": 10}) as game:
         ada, ben, cyn = game.players
         address = ben.address
         ask(ben, "add first")
@@ -145,7 +145,7 @@ def test_a_rematch_has_a_new_world_and_the_same_options_even_after_a_crash_in_th
 def test_a_timeout_shows_the_prompts_and_the_traceback(tmp_path):
     script = tmp_path / "server.py"
     script.write_text(readme.GOLD_SERVER.replace("for _ in moves:", "for _ in 1 / 0:"), encoding="utf-8")
-    with run_script(script, players=2, timeout_s=DEADLINE_S) as game:
+    with run_script(script, players=2) as game:
         ada, ben = game.players
         with socket.create_connection(ben.address):
             game.wait_until(lambda: "ZeroDivisionError" in ada.output + ben.output)
@@ -160,7 +160,7 @@ def test_a_timeout_shows_the_prompts_and_the_traceback(tmp_path):
 
 def test_a_failed_assertion_shows_the_output_and_leaves_nothing_behind(temporary):
     before = set(psutil.Process().children(recursive=True))
-    with pytest.raises(AssertionError) as caught, run_script(SERVER, timeout_s=DEADLINE_S) as game:
+    with pytest.raises(AssertionError) as caught, run_script(SERVER) as game:
         processes = set(psutil.Process().children(recursive=True)) - before
         game.crash_host()  # its watchdog is now an orphan
         raise AssertionError
@@ -191,6 +191,6 @@ def test_nothing_outlives_a_test_that_is_ended_from_outside(temporary, ending):
     ],
 )
 def test_a_wrong_argument_is_named(temporary, options, error, message):
-    with pytest.raises(error, match=message), run_script(**{"server": SERVER, "timeout_s": DEADLINE_S, **options}):
+    with pytest.raises(error, match=message), run_script(**{"server": SERVER, **options}):
         pass
     assert not any(temporary.glob("failover-*"))
