@@ -7,7 +7,8 @@ Underneath is a room, used through `rooms/own_server.py`. Each module imports on
     loopback.py        opens local sockets
     save_queue.py      one server's unconfirmed saves, and their replies
     world.py           loads and captures the world, for both kinds of server
-    server_options.py  encodes the creator's choices for a server script
+    ending.py          decides how a game winds down once its server has ended it
+    arguments.py       checks the creator's options, and the text of an end
     server/            runs in a server script's process, and uses only the modules above
     period.py          one period as host, which commits the saves
     locator.py         tracks where the host is, and when clients must reconnect

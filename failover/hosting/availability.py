@@ -42,8 +42,10 @@ class Availability:
         self._resigned: Period | None = None
         self._resignation = ""
         self._since_resignation_s = AVOID_S
+        self.has_ended = False
+        """Whether the player has the text with which the game has ended."""
         self.script_status: Status | None = None
-        """Replaces the status while a server script is known not to work here, or has ended the game.
+        """Replaces the status while a server script is known not to work here.
 
         With FAILED, the program keeps the role only while no other one may serve.
         """
@@ -112,6 +114,8 @@ class Availability:
             MemberInternals(link.member).resign()  # another attempt needs a new epoch
 
     def _status(self) -> Status:
+        if self.has_ended:
+            return Status(Ability.ENDED)
         if self.script_status is not None:
             return self.script_status
         if self._is_stalled:

@@ -5,8 +5,10 @@ import trio
 import failover
 from failover import HostChanged, MemberId
 from failover.hosting.availability import STEP_S, host_problem
+from failover.hosting.ending import LAGGING_S
 from failover.hosting.period import Period
 from failover.hosting.role import SLOW_SAVES, HostRole, Notice
+from failover.raft.effects import StopReason
 from failover.rooms import Player
 from failover.rooms.own_server import OwnServer, ServerLink, WorldLog
 from failover.util.trio_tools import ki_protected
@@ -57,13 +59,18 @@ class Coordinator(OwnServer):
                 self._publish()
 
     async def run_as_host(self, log: WorldLog) -> None:
-        await self._role.hold(log, self._outlast_server)
+        if not self._role.link.ending:
+            await self._role.hold(log, self._outlast_server)
 
     async def prepare_handover(self, successor: Player) -> None:
         await self._role.prepare_handover(successor)
 
     async def finish(self) -> None:
-        await self._role.finish()
+        role = self._role
+        await role.finish()
+        with trio.move_on_after(LAGGING_S):
+            while role.has_lagging_players or (role.period is not None and role.period.is_ending):  # noqa: ASYNC110
+                await trio.sleep(STEP_S)
 
     def _on_restart_request(self, requester: MemberId, term: int) -> None:
         if period := self._role.accept_restart(requester, term):
@@ -72,6 +79,7 @@ class Coordinator(OwnServer):
     async def _outlast_server(self, period: Period) -> None:
         """Another thread sets `served`, so it is polled."""
         try:
+            await period.commit_end()
             await trio.sleep_forever()
         finally:
             with trio.CancelScope(shield=True), trio.move_on_after(SERVER_STOP_S):
@@ -87,6 +95,11 @@ class Coordinator(OwnServer):
     def _publish(self) -> None:
         locator = self._role.locator
         locator.update()
+        self._role.advance_ending(has_tunnel=self._role.destination is not None)
+        if self._role.link.ending:
+            if self._role.ending.text and self._role.period is not None:
+                self._role.period.saves.stop(StopReason.CLOSED.value)
+            return
         problem = locator.problem
         if locator.destination is not None:
             problem = host_problem(locator.destination.event, self._role.link)

@@ -21,9 +21,11 @@ from failover import (
     rooms,
 )
 from failover.events import mark_for_fitness
+from failover.hosting.arguments import checked_ending
 from failover.hosting.availability import describe_resignation
+from failover.hosting.ending import EndPhase
 from failover.hosting.locator import Destination, HostUnavailable
-from failover.hosting.period import Period
+from failover.hosting.period import Period, refused_end
 from failover.hosting.restarts import request_restart
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.world import Keeper
@@ -72,8 +74,8 @@ class Hosting:
     Call `poll`, `load` and `resign` in one thread. Any thread may call the other methods. Only `close`, `leave`,
     and `poll` with a timeout wait for the network.
 
-    With `server`, the script loads and saves, so `load`, `save` and `resign` do not apply, and there is no
-    `BecomeHost` or `StopHost`. `HostChanged` then means that a server can be reached, which may be a new one.
+    With `server`, the script loads and saves, so `load`, `save`, `end` and `resign` do not apply, and there is
+    no `BecomeHost` or `StopHost`. `HostChanged` then means that a server can be reached, which may be a new one.
     """
 
     def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper) -> None:
@@ -94,6 +96,8 @@ class Hosting:
         self._problem: HostUnavailable | None = None
         self._notice: Notice | None = None
         self._is_closed = False
+        self._final_text = ""
+        """The text of the end, once `poll` has returned it. The room is still open then."""
         show_clock(keeper.codec.clocked, self._room_time)
 
     def poll(self, timeout: float = 0.0) -> list[HostingEvent]:
@@ -169,10 +173,7 @@ class Hosting:
             if isinstance(epoch, Epoch) and period is not None and period.epoch != epoch:
                 period = None
             try:
-                if not isinstance(epoch, Epoch):
-                    raise UsageError(
-                        f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}"
-                    )
+                _check_epoch(epoch)
                 reply = self._keeper.save(world, None if period is None else period.saves)
             except Exception as error:  # many servers ignore it, or lose only the thread that saves
                 if period is not None:
@@ -182,6 +183,22 @@ class Hosting:
             if period is not None:
                 period.cannot_save = False
             return reply
+
+    def end(self, text: str, epoch: Epoch) -> Reply[None]:
+        """End the game for good, after the saves so far.
+
+        The reply completes once the end is committed, so that no other server starts. A second later, this one
+        gets `StopHost`, and each player gets `text` as the prompt, and `RoomClosed`. The reply can fail like that
+        of `save`, and the next server must then call `end` again.
+
+        Args:
+            text: One paragraph of up to 1,000 characters, such as "Ada wins." Only the first call counts.
+            epoch: The `BecomeHost.epoch` for which this server was started.
+        """
+        text = checked_ending(text)
+        _check_epoch(epoch)
+        period = self._period
+        return refused_end() if period is None or period.epoch != epoch else period.end(text)
 
     def resign(self, reason: object = "") -> None:
         """Give up the host role, for example because the server's port is taken. `StopHost` follows.
@@ -269,11 +286,20 @@ class Hosting:
         It can hold a warning that is not urgent: that the host's saves are failing or slow, or with `server`, that
         the previous server has failed, that a computer cannot take over, or that the connection is too slow for
         the game. With `server`, a long wait or a doubtful server adds the choice "restart", which calls
-        `restart_server`. Once `has_ended` is true, it has the text of `ServerHost.end`.
+        `restart_server`. Once `has_ended` is true, it has the text of `end`.
 
         After `end(..., rematch=True)`, it has that text, with the choices "again" and "quit". It then describes
         the lobby, where one player has the choice "start". `PhaseChanged` announces each of these prompts.
         """
+        prompt = self._running_prompt()
+        text = self._final_text or self._role.ending.text
+        if not text:
+            return prompt
+        if prompt is not None and self._role.ending.phase is EndPhase.OFFERING and not self.is_closed:
+            return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
+        return Prompt(text, (), seconds_left=None, is_urgent=True)
+
+    def _running_prompt(self) -> Prompt[Reply[None]] | None:
         if self._room.is_closed:
             return self._room.prompt
         if self._is_closed:  # under trio, the room closes a moment later
@@ -328,11 +354,11 @@ class Hosting:
 
     @property
     def has_ended(self) -> bool:
-        """Whether the server script has ended the game, and `prompt` has its text. `RoomClosed` follows.
+        """Whether the server has ended the game, and `prompt` has its text. `RoomClosed` follows.
 
         Until `close`, this computer still passes the end on to players who have missed it.
         """
-        return False
+        return bool(self._final_text or self._role.ending.text)
 
     def kick(self, player: str) -> Reply[None]:
         """Remove a player, given a name or a `player_id`. Only the owner may, whom the overlay marks.
@@ -369,12 +395,23 @@ class Hosting:
 
     def _is_over(self) -> bool:
         """Return whether the next poll has the last events, if any."""
-        return self._room.is_closed
+        return self._room.is_closed or bool(self._final_text)
 
     def _poll_room(self) -> list[HostingEvent]:
-        events = [each for each in self._room.poll() if isinstance(each, HostingEvent)]
-        events = [each for each in events if not isinstance(each, rooms.PhaseChanged)]  # a save starts that match
-        return [each for each in events if each != rooms.EventsMissed()]  # there is no `GameEvent`
+        events: list[HostingEvent] = [
+            each
+            for each in self._room.poll()
+            if isinstance(each, HostingEvent)
+            and not isinstance(each, rooms.PhaseChanged)  # the room's own match starts with the first save
+            and each != rooms.EventsMissed()  # there is no `GameEvent`
+        ]
+        ending = self._role.ending
+        if self._final_text:
+            return []
+        if ending.phase is EndPhase.FINAL and not self._room.is_closed and (text := ending.text):
+            self._final_text = text
+            return [*events, rooms.RoomClosed(text, "ended")]
+        return events
 
     def _restart_choices(self) -> list[Choice[Reply[None]]]:
         offer = self._role.offer
@@ -468,6 +505,11 @@ class Hosting:
         if period is not None and period.host.is_running():
             return period.host.time
         return self._role.link.time
+
+
+def _check_epoch(epoch: object) -> None:
+    if not isinstance(epoch, Epoch):
+        raise UsageError(f"epoch must be the epoch of this server's BecomeHost event, got {epoch!r:.80}")
 
 
 def _as_event(report: HostingEvent | Notice) -> HostingEvent:

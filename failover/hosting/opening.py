@@ -10,6 +10,7 @@ from contextlib import ExitStack, asynccontextmanager
 from typing import Any
 
 from failover import ListedGame, Surroundings, UsageError
+from failover.hosting.arguments import encode_options
 from failover.hosting.carrier.origins import checked_origins
 from failover.hosting.children.command import find_command
 from failover.hosting.coordinator import Coordinator
@@ -17,7 +18,6 @@ from failover.hosting.handle import Hosting
 from failover.hosting.player.handle import ScriptHosting
 from failover.hosting.player.supervisor import Launch, Setup, Supervisor
 from failover.hosting.role import HostRole
-from failover.hosting.server_options import encode_options
 from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
 from failover.rooms import Room, SavedRoom, is_tryout, list_rooms, saved_rooms
 from failover.rooms.own_server import game_class, open_async, open_in_thread, rooms_folder, session_options

@@ -16,16 +16,19 @@ from failover import MemberId, NotHost, OutcomeUnknown
 from failover.hosting.save_queue import SaveQueue
 from failover.node.member_internals import HostInternals
 from failover.node.recovery.pauses.stall_watch import STALLED_S, Delivery
+from failover.rooms import Reply
 from failover.rooms.own_server import ServerLink, WorldLog
 from failover.util.signals import Signal
 
+END_REFUSED = "this server is no longer the host, so it cannot end the game"
+END_UNCONFIRMED = "this server stopped being the host during the call; the game may or may not have ended"
 PROGRESS_POLL_S = 0.25
 LATE_SAVE_S = 1.5
 """A move can wait for two saves, the one in flight and its own, and must have a prompt within five seconds."""
 
 
 class Period:
-    """Any thread may use the attributes. The methods belong to the member's trio loop."""
+    """Any thread may use the attributes. The methods belong to the member's trio loop, except for `end`."""
 
     def __init__(self, log: WorldLog, link: ServerLink) -> None:
         self.log = log
@@ -37,9 +40,13 @@ class Period:
         self.restarted_by = ""
         """The name of the player who has asked to replace this period's server."""
         self._changed = Signal()
+        self._notify_soon = partial(link.run_soon, self._changed.notify)
+        self._end_lock = threading.Lock()
+        self._end: tuple[str, Reply[None]] | None = None
+        self._accepts_end = True
         self.saves = SaveQueue(
             link.world,
-            partial(link.run_soon, self._changed.notify),
+            self._notify_soon,
             has_lease=log.host.is_running,
             callbacks=link.callbacks,
             committing_thread=threading.get_ident(),
@@ -72,6 +79,35 @@ class Period:
                 await self.log.save(save.world)
                 self._changed.notify()
                 self.saves.confirm(save.number)
+
+    def end(self, text: str) -> Reply[None]:
+        """See `Hosting.end`."""
+        with self._end_lock:
+            if self._end is None and (self.stop_reason or not self._accepts_end):
+                return refused_end()
+            _, reply = self._end = self._end or (text, Reply(worker=self.saves.callbacks))
+        self._notify_soon()
+        return reply
+
+    @property
+    def is_ending(self) -> bool:
+        """Whether a call of `end` has yet to get its reply."""
+        return self._end is not None and not self._end[1].done()
+
+    async def commit_end(self) -> None:
+        """Wait for a call of `end`, and commit it after the earlier saves."""
+        try:
+            while self._end is None:
+                await self._changed.wait()
+            text, reply = self._end
+            await self.flush_earlier()
+            await self.log.end(text)
+            reply.set_result(None)
+        finally:
+            with self._end_lock:
+                self._accepts_end = False
+            if self._end is not None and self.is_ending:
+                self._end[1].set_exception(OutcomeUnknown(END_UNCONFIRMED))
 
     async def flush(self) -> None:
         """Wait until every save has its reply."""
@@ -108,3 +144,10 @@ class Period:
                 stalled_s = 0.0
             else:
                 stalled_s += PROGRESS_POLL_S
+
+
+def refused_end() -> Reply[None]:
+    """Return the reply to the end of a server that has stopped."""
+    reply: Reply[None] = Reply()
+    reply.set_exception(NotHost(END_REFUSED))
+    return reply

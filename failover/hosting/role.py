@@ -9,7 +9,8 @@ import trio
 
 import failover
 from failover import HostChanged, MemberId
-from failover.hosting.availability import Availability
+from failover.hosting.availability import STEP_S, Availability, connected_players
+from failover.hosting.ending import EndFacts, Ending
 from failover.hosting.locator import Destination, HostUnavailable, Locator
 from failover.hosting.period import Period
 from failover.hosting.restarts import Offer
@@ -45,6 +46,7 @@ class HostRole:
 
     def __init__(self, poll_timeout_s: float, clock: Callable[[], float]) -> None:
         self.availability = Availability(poll_timeout_s)
+        self.ending = Ending()
         self.clock = clock
         self.link: ServerLink
         self.locator: Locator
@@ -104,8 +106,34 @@ class HostRole:
         """
         if awaits_save and self.period is not None and self.period.is_save_late():
             self.link.report_slow_saves()
-        self.availability.step(self.link, is_active=is_active)
+        link = self.link
+        self.ending.step(STEP_S, has_ended=bool(link.ending))
+        if link.ending:
+            others = connected_players(link)
+            self.ending.record_players(others, lambda each: link.status_of(each).ability is Ability.ENDED)
+        self.availability.step(link, is_active=is_active)
         self._review_due.notify()
+
+    def advance_ending(self, *, has_tunnel: bool, is_client_reading: bool = False) -> EndFacts:
+        """Call `Ending.advance`, and return the facts."""
+        link = self.link
+        facts = EndFacts(
+            text="" if link.is_rejoining else link.ending,
+            has_tunnel=has_tunnel,
+            is_client_reading=is_client_reading,
+            is_rejoin_offered=link.is_rejoin_offered,
+            is_resolving_code=link.is_resolving_code,
+        )
+        if self.ending.advance(facts):
+            self.availability.has_ended = bool(self.ending.text)
+            link.notify()
+        return facts
+
+    @property
+    def has_lagging_players(self) -> bool:
+        """See `Ending.has_lagging_players`."""
+        disconnected = {each.id for each in self.link.member.members if not each.is_connected}
+        return bool(self.link.ending) and self.ending.has_lagging_players(disconnected)
 
     def publish(
         self,

@@ -80,7 +80,8 @@ class TerminalScreens:
         self._hosting = hosting
         self._console = _SharedConsole(hosting)
         if url:
-            write(f"The game is in your browser, at {url()}. To quit, press Ctrl+C here.")
+            verb = "opens" if hosting.intermission else "is"
+            write(f"The game {verb} in your browser, at {url()}. To quit, press Ctrl+C here.")
         elif isinstance(hosting.intermission, Lobby) and self.is_interactive:
             write("Until the match starts, you can type /players, /ticket and /kick. Type /help to learn more.")
         elif len(hosting.computers) == 1 and not is_tryout():

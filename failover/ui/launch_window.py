@@ -70,6 +70,8 @@ class WindowScreens:
         self._window = window
         self._title = title
         self._hosting: ScriptHosting
+        self._view: OverlayView
+        self._url: Callable[[], str] | None = None
         self._situation: object = None
         """Identifies the urgent prompt, apart from its countdown."""
         self._raise_at = math.inf
@@ -77,12 +79,23 @@ class WindowScreens:
     def add_overlay(self, hosting: ScriptHosting, url: Callable[[], str] | None) -> None:
         self._hosting = hosting
         name = tryout_name(hosting)
-        view = self._window.add_overlay(hosting, f"{self._title} · {name}" if name else self._title)
-        place = f"is in your browser, at {url()}" if url else "runs beside this window"
-        view.caption = f"The game {place}. Closing this window quits it."
-        view.actions = (Button("browser", "Open the page again", lambda: open_page(url())),) if url else ()
+        self._view = self._window.add_overlay(hosting, f"{self._title} · {name}" if name else self._title)
+        self._url = url
+
+    def _update_caption(self) -> None:
+        url = self._url
+        self._view.actions = ()
+        if self._hosting.intermission:
+            place = "opens when the match starts"
+        elif url is None:
+            place = "runs beside this window"
+        else:
+            place = f"is in your browser, at {url()}"
+            self._view.actions = (Button("browser", "Open the page again", lambda: open_page(url())),)
+        self._view.caption = f"The game {place}. Closing this window quits it."
 
     def update(self, client: LaunchedClient | None) -> bool:
+        self._update_caption()
         prompt = self._hosting.prompt
         urgent = prompt if prompt is not None and prompt.is_urgent else None
         situation = urgent and (urgent.choices, self._hosting.has_ended or self._hosting.is_closed)

@@ -113,7 +113,7 @@ class OverlayState:
     is_closed: bool
     """Whether this player is no longer in the game."""
     has_ended: bool = False
-    """Whether the prompt has the text with which a server script has ended the game."""
+    """Whether the prompt has the text with which a game's own server has ended the game."""
     reach_text: str = ""
     """Where the code works, and who should get the ticket instead. It is "" while that is unknown."""
     needs_ticket: bool = False
@@ -378,8 +378,10 @@ def _room_rows(room: Room[Any, Any, Any], next_host_name: str) -> tuple[PlayerRo
 
 
 def _hosting_rows(hosting: Hosting, next_host_name: str) -> tuple[PlayerRow, ...]:
-    room = hosting._role.link.published
-    owner_id = next((room.player_id_of(each.id) for each in room.people if each.is_owner), "")
+    latest = room_of(hosting)._link.publisher.latest
+    if latest is None:
+        return ()
+    owner_id = next((latest.room.player_id_of(each.id) for each in latest.room.people if each.is_owner), "")
     rows = []
     for computer in hosting.computers:
         row = _computer_row(computer, hosting.player_id, next_host_name)

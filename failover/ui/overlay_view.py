@@ -106,7 +106,7 @@ class OverlayView(Screen):
             self._refresh_state()
             self._refresh_at = now + (PLAYERS_REFRESH_S if self._state.players else REFRESH_S)
         selection = (self._hovered, self._selected, self._confirming, self._page, self._is_open)
-        inputs = (self._state, self._notices.visible, selection, self._delay_s > 0, size)
+        inputs = (self._state, self._notices.visible, selection, self._delay_s > 0, self.caption, size)
         if inputs != self._laid_out:
             self._laid_out = inputs
             self.cards = self._lay_out(size)

@@ -39,11 +39,12 @@ def open_pipes(is_terminal_taken: Callable[[], bool] | None = None) -> Iterator[
     with ExitStack() as stack:
         writers = {}
         for name in ("stdout", "stderr"):
-            is_diverted = is_terminal_taken if _is_inheritable(name) else lambda: False
-            if is_diverted is not None:
+            is_inheritable = _is_inheritable(name)
+            is_shared = is_terminal_taken is not None and is_inheritable and getattr(sys, name).isatty()
+            if is_shared or not is_inheritable:
                 reader, writers[name] = os.pipe()
                 stack.callback(os.close, writers[name])
-                arguments = [reader, name, is_diverted]
+                arguments = [reader, name, is_terminal_taken if is_shared else None]
                 threading.Thread(target=_forward, args=arguments, name="failover output", daemon=True).start()
         yield writers
 
@@ -64,12 +65,12 @@ def _is_inheritable(name: str) -> bool:
     return False
 
 
-def _forward(reader: int, name: str, is_diverted: Callable[[], bool]) -> None:
+def _forward(reader: int, name: str, is_terminal_taken: Callable[[], bool] | None) -> None:
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
     with suppress(OSError), open(reader, "rb", buffering=0) as pipe:
         while data := pipe.read(READ_SIZE):
             text = decoder.decode(data)
-            if is_diverted():
+            if is_terminal_taken is not None and is_terminal_taken():
                 _append_to_file(text)
                 continue
             try:

@@ -6,7 +6,6 @@ outlasts its server. Each module imports only those above it:
 
     process.py      one run of the script
     loops.py        decides whether a crashed thread or task was the game loop
-    ending.py       decides how a game winds down once the script has ended it
     matches.py      decides what the player sees between two matches
     server.py       a process that has become the server, with its saves and connections
     dialer.py       keeps this player's tunnel pointed at the current server, and times its silence

@@ -2,6 +2,7 @@
 
 import logging
 import re
+import sys
 from collections import deque
 
 from failover.hosting.availability import STEP_S
@@ -84,8 +85,9 @@ class Advice:
             log_for_author(logging.INFO if is_printed else logging.ERROR, failure)
 
     def on_hidden_failure(self) -> None:
-        """Record that a failure's traceback has gone to the file, because the client had the terminal."""
-        self._warn("hidden", f"{self._name} has failed; its output is in {log_file()}")
+        """Record that a script has printed its failure while a client was running; see `open_pipes`."""
+        if sys.stderr is not None and sys.stderr.isatty():
+            self._warn("hidden", f"{self._name} has failed; its output is in {log_file()}")
 
     def on_exit(self) -> None:
         """Record that a server has exited without ending the game."""

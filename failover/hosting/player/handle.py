@@ -9,13 +9,12 @@ from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.handle import Hosting, HostingEvent
 from failover.hosting.locator import HostUnavailable
-from failover.hosting.player.ending import EndPhase
 from failover.hosting.player.matches import Lobby, Result
 from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole, Notice
 from failover.hosting.world import Keeper
 from failover.node.member_internals import MemberInternals
-from failover.rooms import PhaseChanged, Reply, Room, RoomClosed
+from failover.rooms import PhaseChanged, Reply, Room
 
 
 class ScriptHosting(Hosting):
@@ -24,8 +23,6 @@ class ScriptHosting(Hosting):
     def __init__(self, room: Room[Any], role: HostRole, keeper: Keeper, supervisor: Supervisor) -> None:
         super().__init__(room, role, keeper)
         self._supervisor = supervisor
-        self._final_text = ""
-        """The text of the end, once `poll` has returned it. The room is still open then."""
         self._announced: Result | Lobby | None = None
 
     def launch_client(self, command: ClientCommand, *, reconnects: bool) -> LaunchedClient:
@@ -56,10 +53,6 @@ class ScriptHosting(Hosting):
         return None if self.has_ended or self._is_closed else self._supervisor.matches.intermission
 
     @property
-    def has_ended(self) -> bool:
-        return bool(self._final_text or self._supervisor.ending.text)
-
-    @property
     def prompt(self) -> Prompt[Reply[None]] | None:
         lobby = self.intermission
         prompt = self.prompt_beside_lobby
@@ -76,17 +69,12 @@ class ScriptHosting(Hosting):
     def prompt_beside_lobby(self) -> Prompt[Reply[None]] | None:
         """Like `prompt`, for screens that draw the lobby themselves."""
         prompt = super().prompt
-        text = self._final_text or self._supervisor.ending.text
         intermission = self.intermission
         if isinstance(intermission, Result) and not self._room.is_closed:
             return self._result_prompt(intermission, self._room.prompt)
-        if not text:
-            launched = self._supervisor.launched
-            offer = launched.offer if launched and not intermission else None
-            return prompt if prompt is not None and prompt.is_urgent else offer or prompt
-        if prompt is not None and self._supervisor.ending.phase is EndPhase.OFFERING and not self.is_closed:
-            return replace(prompt, text=f"{text} {prompt.text}", is_urgent=True)
-        return Prompt(text, (), seconds_left=None, is_urgent=True)
+        if intermission or self._supervisor.launched is None or (prompt is not None and prompt.is_urgent):
+            return prompt
+        return self._supervisor.launched.offer or prompt
 
     @property
     def survives_crash(self) -> bool:
@@ -109,6 +97,10 @@ class ScriptHosting(Hosting):
     def save(self, world: object, epoch: Epoch | None = None) -> NoReturn:
         """Raise UsageError."""
         raise UsageError("with server=..., only the script saves the world, with attach().save(world)")
+
+    def end(self, text: str = "", epoch: Epoch | None = None) -> NoReturn:
+        """Raise UsageError."""
+        raise UsageError("with server=..., only the script ends the game, with attach().end(text)")
 
     def resign(self, reason: object = "") -> NoReturn:
         """Raise UsageError."""
@@ -136,19 +128,6 @@ class ScriptHosting(Hosting):
         unable = set(map(fingerprint, self._supervisor.unable))
         computers = [each for each in self._room.computers if each.is_connected]
         return {each.player_id: each.name for each in computers if each.player_id not in unable}
-
-    def _is_over(self) -> bool:
-        return super()._is_over() or bool(self._final_text)
-
-    def _poll_room(self) -> list[HostingEvent]:
-        events = super()._poll_room()
-        ending = self._supervisor.ending
-        if self._final_text:
-            return []
-        if ending.phase is EndPhase.FINAL and not self._room.is_closed and (text := ending.text):
-            self._final_text = text
-            return [*events, RoomClosed(text, "ended")]
-        return events
 
     def _shown_problem(self) -> HostUnavailable | None:
         return self._role.problem  # a blocking client may not poll

@@ -9,7 +9,7 @@ the others start without them. A player who opens the game during a match goes s
 
 from dataclasses import dataclass
 
-from failover.hosting.player.ending import EndFacts, WindDown
+from failover.hosting.ending import EndFacts, WindDown
 from failover.rooms.own_server import PEOPLE_MAX, RoomState
 
 

@@ -10,9 +10,9 @@ from failover.hosting.carrier.packets import Packet, encode
 from failover.hosting.carrier.ports import Ports
 from failover.hosting.carrier.server_end import ServerEnd
 from failover.hosting.carrier.tunnel import PROBE, Tunnel
+from failover.hosting.ending import Stage, WindDown
 from failover.hosting.loopback import LOOPBACK
 from failover.hosting.period import Period
-from failover.hosting.player.ending import Stage, WindDown
 from failover.hosting.player.loops import LoopJudge, Verdict
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.save_queue import Save

@@ -11,19 +11,19 @@ import trio
 import failover
 from failover import Closed, Epoch, MalformedBytes, MemberId, OutcomeUnknown, Unreliable
 from failover.encoding.displayed_text import displayed_title
-from failover.hosting.availability import STEP_S, connected_players, unable_computers
+from failover.hosting.availability import STEP_S, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import Tunnel
 from failover.hosting.children.command import Command
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
+from failover.hosting.ending import LAGGING_S
 from failover.hosting.locator import Destination
 from failover.hosting.loopback import LOOPBACK, bind_usual_pair
 from failover.hosting.period import Period
 from failover.hosting.player.advice import Advice
 from failover.hosting.player.dialer import Dialer
-from failover.hosting.player.ending import LAGGING_S, EndFacts, Ending
 from failover.hosting.player.matches import Matches, Result
 from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life, Phase
 from failover.hosting.player.process import ScriptProcess
@@ -35,7 +35,7 @@ from failover.hosting.server import messages
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals, MemberInternals
 from failover.rooms import InvalidMove, Player, Reply
-from failover.rooms.own_server import PROBLEM_SIZE_MAX, Ability, OwnServer, ServerLink, Status, WorldLog
+from failover.rooms.own_server import PROBLEM_SIZE_MAX, OwnServer, ServerLink, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 from failover.worlds import Loss, SavedWorld, WorldCodec
@@ -80,7 +80,6 @@ class Supervisor(OwnServer):
         self.launched: LaunchedClient | None = None
         self.settled: Reply[None] = Reply()
         """Completes once a client can connect, or the prompt explains why not."""
-        self.ending = Ending()
         self.matches = Matches()
         self.unable: dict[MemberId, str] = {}
         """The latest result of `unable_computers`. Any thread may read this."""
@@ -222,33 +221,20 @@ class Supervisor(OwnServer):
 
     # --- the end of a match or of the game ---
 
-    def _step_ending(self) -> None:
-        link = self._role.link
-        self.ending.step(STEP_S, has_ended=bool(link.ending))
-        self.matches.step(STEP_S, link.room)
-        if link.ending:
-            others = connected_players(link)
-            self.ending.record_players(others, lambda each: link.status_of(each).ability is Ability.ENDED)
-
     def _advance_ending(self) -> None:
         link = self._role.link
         tunnel = self.client.tunnel
         has_lost_host = False
         if tunnel is not None and self._silent_s >= SILENT_S:
             has_lost_host = MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
-        facts = EndFacts(
-            text="" if link.is_rejoining else link.ending,
+        facts = self._role.advance_ending(
             has_tunnel=tunnel is not None and not tunnel.is_closed,
             is_client_reading=tunnel is not None and bool(tunnel.pipes) and not has_lost_host,
-            is_rejoin_offered=link.is_rejoin_offered,
-            is_resolving_code=link.is_resolving_code,
         )
-        if self.ending.advance(facts):
-            link.notify()
         shown = self.matches.intermission
         if link.is_entered:
             self.matches.advance(link.room, link.member.id, link.max_players, facts)
-        if self.ending.text or self.matches.intermission:
+        if self._role.ending.text or self.matches.intermission:
             self.client.turn_away()
         elif shown:
             self.client.expect_server()
@@ -269,8 +255,7 @@ class Supervisor(OwnServer):
         if self._dialer is None or not link.ending:
             return self._server is not None and bool(self._server.ending)
         self.client.turn_away()
-        disconnected = {each.id for each in link.member.members if not each.is_connected}
-        return self._server is not None or self.ending.has_lagging_players(disconnected)
+        return self._server is not None or self._role.has_lagging_players
 
     # --- the phases ---
 
@@ -378,7 +363,7 @@ class Supervisor(OwnServer):
         self._changed.notify()
 
     def _update_status(self) -> None:
-        status = Status(Ability.ENDED) if self.ending.text else self._readiness.status(self._process)
+        status = self._readiness.status(self._process)
         self._role.availability.script_status = status
         if self._dialer is not None:
             # A script that fails must not be the standard by which a corrected one is ranked last.
@@ -506,7 +491,7 @@ class Supervisor(OwnServer):
                 dialer.is_suspended = paused_s >= WAIT_S
             self._advance()
             self._check_script(is_paused=is_paused)
-            self._step_ending()
+            self.matches.step(STEP_S, self._role.link.room)
             self._advance()
             dialer.step(STEP_S)
             if self.matches.intermission:
@@ -550,7 +535,7 @@ class Supervisor(OwnServer):
         explanation = Explanation()
         self._advance_ending()
         self.unable = unable_computers(link)
-        if link.is_paused or self.ending.text:
+        if link.is_paused or self._role.ending.text:
             self._settle()
         elif not link.ending and host is not None and self._dialer is not None:
             tunnel = self._dialer.tunnel

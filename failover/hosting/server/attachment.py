@@ -14,7 +14,7 @@ from functools import partial
 from typing import Any, NoReturn
 
 from failover import UsageError, WrongVersion
-from failover.encoding.displayed_text import displayed_sentence, displayed_title
+from failover.hosting.arguments import DEFAULT_ENDING, checked_ending, decode_options
 from failover.hosting.loopback import LOOPBACK, bind_pair, bind_random_pair
 from failover.hosting.save_queue import Save, SaveQueue
 from failover.hosting.server import listeners, messages, reports
@@ -26,7 +26,6 @@ from failover.hosting.server.descendants import (
     is_shutting_down,
     refuse,
 )
-from failover.hosting.server_options import decode_options
 from failover.hosting.world import Keeper, Migrate, check_world_arguments
 from failover.logs import player_logger
 from failover.rooms import Reply
@@ -37,8 +36,6 @@ from failover.worlds import NO_WORLD, Loss, show_clock
 log = player_logger()
 
 DEBUGGING_PORT = 5555
-ENDING_SIZE_MAX = 1000
-DEFAULT_ENDING = "The game has ended."
 EXIT_WAIT_S = 2.0
 """How long an exit waits for the last save. The player's process may not read it once the connection is reset."""
 
@@ -219,14 +216,12 @@ class ServerHost(ABC):
             rematch: Pass True to end only the match. The world is cleared, and later saves are discarded. The
                 players can choose to play again, which leads to the lobby, and then to a new server.
         """
-        if not isinstance(text, str) or len(text) > ENDING_SIZE_MAX:
-            raise UsageError(f"text must be a string of up to {ENDING_SIZE_MAX:,} characters, got {text!r:.80}")
+        end = messages.End(checked_ending(text), bool(rematch))
         self._check_process("end")
         with self._keeper.lock:
             if self._ended is None:
                 self._ended = Reply(worker=self._saves.callbacks)
-                shown = displayed_sentence(text) if displayed_title(text) else DEFAULT_ENDING
-                self._on_ended(messages.End(shown, bool(rematch)), self._ended)
+                self._on_ended(end, self._ended)
             return self._ended
 
     @abstractmethod

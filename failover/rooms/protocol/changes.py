@@ -79,10 +79,8 @@ def encode_room(room: RoomState, converter: RoomConverter | Converter = ROOM) ->
     """
     dumped: Any = converter.dump(room)
     fields = dumped | {"time": 0.0}
-    if room.is_extended:
+    if room.is_extended or room.ending:
         fields |= {"version": EXTENDED_VERSION, "game_version": room.version}
-    if room.ending:
-        fields |= {"version": ENDED_VERSION, "game_version": room.version}
     return encode([4, {name: value for name, value in fields.items() if value != DEFAULTS.get(name)}])
 
 

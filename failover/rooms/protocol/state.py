@@ -193,7 +193,7 @@ class RoomState:
     server_failure: str = ""
     """Why the previous run failed, for as long as the players should see that."""
     ending: str = ""
-    """The text with which a server script has ended the game. No server may start after that."""
+    """The text with which a game's own server has ended the game. No server may start after that."""
     unapproved: dict[bytes, bool] = field(default_factory=dict)
     """The computers that have entered a listed room with guests, and that no owner has approved as a screen.
 

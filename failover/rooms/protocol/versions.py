@@ -16,9 +16,13 @@ CHANGES_VERSION = GAME_VERSION_MAX + 2
 PROTOCOL_VERSION = GAME_VERSION_MAX + 4
 """The cluster version of every room that this library hosts."""
 ENDED_VERSION = 65_535
-"""Replaces `Game.version` in the encoding of an ended game, which failover 0.6.0 would otherwise keep serving."""
+"""What failover 0.7.0 has written in place of `Game.version` for an ended game."""
 EXTENDED_VERSION = 65_534
-"""Does the same if `RoomState.is_extended`. A host with failover 0.7.0 drops the fields that its types lack."""
+"""Replaces `Game.version` in the encoding of a room that failover 0.7.0 must not host.
+
+That release drops the fields that its types lack (see `RoomState.is_extended`), and would start an in-process
+server for a game that has ended.
+"""
 SCRIPT_LEVEL = 2
 """The lowest feature level of a game with a server script. It locks out 0.7.0, which would drop `ScriptState`."""
 OWN_SERVER_SUFFIX = "+hosting"

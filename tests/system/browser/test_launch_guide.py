@@ -38,7 +38,8 @@ async def greet(websocket):
     world["visits"] += 1
     await host.save(world)
     await websocket.send(f"{{host.player_at(websocket.remote_address).name}} is visitor {{world['visits']}}")
-    await websocket.wait_closed()
+    async for result in websocket:
+        host.end(result, rematch=True)
 
 
 async def main():
@@ -52,7 +53,9 @@ FAKE_BROWSER = '#!/bin/sh\necho "$$ $1" >> "$FAILOVER_ROOMS.opened"\nexec sleep 
 """Only reports the URL, which the test passes to a browser that it controls."""
 
 
-def test_the_page_is_opened_once_and_reconnects_after_a_pause(browser, tmp_path, relaxed_timing):
+def test_the_page_is_opened_once_and_reconnects_after_a_pause_a_rematch_and_a_return(
+    browser, tmp_path, relaxed_timing
+):
     (play,) = blocks(GUIDE)
     play, count = re.subn(r"client=\[.*?\]", 'client="http://{host}:{port}", bind="127.0.0.1"', play)
     assert count == 1
@@ -62,6 +65,8 @@ def test_the_page_is_opened_once_and_reconnects_after_a_pause(browser, tmp_path,
     (tmp_path / "browser").chmod(0o700)
 
     with ExitStack() as stack:
+        browsers = set()
+        stack.callback(lambda: [each.kill() for each in browsers])
 
         def start(name, code):
             variables = {"FAILOVER_ROOMS": str(tmp_path / name), "BROWSER": str(tmp_path / "browser")}
@@ -70,7 +75,7 @@ def test_the_page_is_opened_once_and_reconnects_after_a_pause(browser, tmp_path,
             opened = tmp_path / f"{name}.opened"
             pid, player.url = wait_for(lambda: opened.exists() and opened.read_text().split(), "the browser")
             player.browser = psutil.Process(int(pid))
-            stack.callback(player.browser.kill)
+            browsers.add(player.browser)
             return player
 
         ada = start("Ada", "")
@@ -87,7 +92,20 @@ def test_the_page_is_opened_once_and_reconnects_after_a_pause(browser, tmp_path,
         ben.type("/alone")
         browser.until_text("body", "Ben is visitor 2")
 
+        browser.run("socket.send('Ben wins.')")
+        ben.expect("Ben wins.\n  Type /again")
+        ben.type("/again")
+        ben.expect("Type /start")
+        ben.type("/start")
+        browser.until_text("body", "Ben is visitor 1")
+
         assert ben.browser not in psutil.Process(ben.pid).children(recursive=True)
         assert ben.stop(signal.SIGINT) == 0
         assert ben.browser.status() == psutil.STATUS_SLEEPING
+
+        returner = start("Ben", "1")
+        returner.expect(f"The game is in your browser, at {ben.url}")
+        browser.until_text("body", "Ben is visitor 2")
+        browser.run("socket.send('Ben wins again.')")
+        returner.expect("Ben wins again.")  # by now, a second tab would have been opened
         assert len((tmp_path / "Ben.opened").read_text().splitlines()) == 1

@@ -3,7 +3,9 @@
 import os
 import pty
 import re
+import select
 import signal
+import subprocess
 import sys
 import termios
 from contextlib import ExitStack, closing
@@ -12,7 +14,7 @@ from importlib.util import find_spec
 import pytest
 
 from tests.support.waiting import DEADLINE_S, wait_for
-from tests.system.support.launched import GAME, write_play
+from tests.system.support.launched import GAME, PUPPET, write_play
 from tests.system.support.program import Program
 from tests.system.ui.support.launched import (
     boards_of,
@@ -58,10 +60,26 @@ def test_a_tkinter_client_goes_through_a_migration_a_pause_a_split_a_kick_and_th
             return window
 
         code = start("Ada").host("Ada")
-        boards(0, ["Ada"])  # its window takes the focus
         for name in NAMES[1:]:
             start(name).join(name, code)
-            boards(0, [name])
+            players[name].shows("Lobby .* Waiting for Ada to start the match")
+        assert not any(boards_of(display, name) for name in NAMES)
+        players["Ada"].start_match()
+        boards(0)
+        click("Ben")
+        before = boards(1)
+        before["Cyn"].window.keys("r")
+        for name, window in players.items():
+            window.shows("The match is over The match took 1 clicks. Play again Quit")
+            assert wait_for_board(display, name, 1) == before[name]
+        for name in ("Cyn", "Ben"):
+            players[name].click("Play again")
+            wait_until_without_board(display, name)
+        players["Cyn"].shows("Waiting for Ben to start the match")
+        players["Ben"].start_match()
+        boards(0, ["Ben", "Cyn"])
+        players["Ada"].click("Play again")
+        boards(0)
         click("Ben")
         before = boards(1)
 
@@ -144,21 +162,93 @@ class Terminal(Program):
 
 @pytest.fixture
 def start_in_terminal(lan, tmp_path, relaxed_timing):
-    play = write_play(tmp_path)
     with ExitStack() as stack:
 
-        def start(name, code=""):
+        def start(name, code="", *, stays_in_lobby=False, computer=None, **options):
+            play = write_play(tmp_path, **options)
             environment = os.environ | {"FAILOVER_ROOMS": str(tmp_path / name)}
-            command = (*lan.inside(NAMES.index(name))[:4], sys.executable, play)
+            command = (*lan.inside(computer or NAMES.index(name))[:4], sys.executable, play)
             terminal = stack.enter_context(Terminal(*command, env=environment))
             terminal.press(f"{name}\n{code}\n")
+            if stays_in_lobby:
+                terminal.next_line("In the lobby")
+                return terminal
             if not code:
-                terminal.next_line("The game opens when")
-                wait_for(lambda: terminal.press("\n") or "client started" in terminal.output, "the client")
+                terminal.next_line("Type /start")
+                terminal.press("/start\n")
             terminal.next_line("client started")
             return terminal
 
         yield start
+
+
+def test_three_terminals_gather_play_three_matches_and_replace_a_kicked_player(start_in_terminal):
+    options = {"max_players": 3, "client": [*PUPPET, "{code}"]}
+    ada = start_in_terminal("Ada", stays_in_lobby=True, **options)
+    code = ada.expect(r"Code: (\S+)\n")[1]
+    ben = start_in_terminal("Ben", code, stays_in_lobby=True, **options)
+    ben.expect("Waiting for Ada to start the match")
+    assert "client started" not in ada.output + ben.output
+    third = start_in_terminal("Cyn", code, **options)
+    assert code in third.output.partition("client started")[2]
+
+    def play_match(clicks):
+        for player in (ada, ben):
+            player.next_line("client started")
+        third.press("connect\n")
+        third.next_line("^clicks 0")
+        third.press("send click\n" * clicks + "send rematch\n")
+        for player in (ada, ben, third):
+            player.next_line(f"The match took {clicks} clicks")
+            player.next_line("Type /again")
+
+    def play_again(player):  # what is typed before the client has ended is discarded
+        wait_for(lambda: player.press("/again\n") or player.poll_line("In the lobby"), lambda: player.output)
+
+    play_match(1)
+    play_again(ben)
+    play_again(ada)
+    ada.next_line("Type /start")
+    ada.press("/kick Cyn\n")
+    assert third.wait(DEADLINE_S) == 0
+    code = ada.next_line(r"The new code is (\S+)\.")[1]
+    third = start_in_terminal("Dev", code, computer=2, **options)
+    play_match(2)
+
+    play_again(third)
+    play_again(ben)
+    ben.next_line("Type /start")
+    ben.press("/start\n")
+    third.next_line("client started")
+    wait_for(lambda: ada.press("/again\n") or ada.output.count("client started") == 3, lambda: ada.output)
+    play_match(3)
+    wait_for(lambda: ben.press("/quit\n") or ben.poll() == 0, lambda: ben.output)
+    assert "Traceback" not in ada.output + ben.output
+
+
+def test_the_servers_output_goes_to_its_log_while_the_client_has_the_terminal(tmp_path, relaxed_timing):
+    keyboard, device = pty.openpty()
+    command = sys.executable, write_play(tmp_path, bind="127.0.0.1", max_players=1)
+    environment = os.environ | {"FAILOVER_ROOMS": str(tmp_path)}
+    screen = bytearray()
+
+    def has_shown(text):
+        while select.select([keyboard], [], [], 0)[0]:
+            screen.extend(os.read(keyboard, 1000))
+        return text in screen
+
+    with subprocess.Popen(command, stdin=device, stdout=device, stderr=device, env=environment) as ada:
+        try:
+            os.write(keyboard, b"Ada\n\n")
+            wait_for(lambda: has_shown(b"client started"), screen.decode)
+            os.write(keyboard, b"connect\nsend print\n")
+            log = tmp_path / "server-output.log"
+            wait_for(lambda: log.exists() and "secret" in log.read_text(), screen.decode)
+            assert not has_shown(b"secret")
+        finally:
+            ada.kill()
+            os.close(keyboard)
+            os.close(device)
 
 
 def test_the_launcher_reads_the_terminal_only_while_the_player_must_choose(lan, start_in_terminal, observer):

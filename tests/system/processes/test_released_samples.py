@@ -88,5 +88,7 @@ def test_every_sample_of_the_previous_manual_is_still_in_the_manual(release):
     pages = [each for each in files if each.endswith(".md") and "reference/api" not in each]
     samples = [(page, sample) for page in pages for sample in released_blocks(release, page)]
     assert len(samples) > 50
-    assert [page for page, sample in samples if sample not in blocks(page)] == []
+    assert [page for page, sample in samples if sample not in blocks(page)] == [
+        "docs/hosting/server-script.md",  # `join`, which test_script_guide.py runs
+    ]
     assert git("diff", "--name-only", "--diff-filter=DM", release, "--", "docs/examples", ":!*.md") == []

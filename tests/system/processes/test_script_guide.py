@@ -7,14 +7,18 @@ import sys
 import pytest
 
 from tests.support import readme
+from tests.support.releases import PREVIOUS
 from tests.support.waiting import DEADLINE_S, wait_for
 from tests.system.support.inline_script import ATTACH, SERVE, write_script
+from tests.system.support.launched import WITHOUT_TOOLKITS
 from tests.system.support.program import Program
 from tests.system.support.script_game import ScriptGame, wait_until_hosting
 
 pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
-JOIN, ENDING = readme.blocks("docs/hosting/server-script.md")
+GUIDE = "docs/hosting/server-script.md"
+JOIN, ENDING = readme.blocks(GUIDE)
+PLAY, REMATCH = readme.blocks("docs/hosting/matches.md")
 BEFORE_JOIN = """
 import socket, threading
 from contextlib import suppress
@@ -30,8 +34,8 @@ def serve(connection):
         with lock:
             world["moves"].append(f"{seat} plays {line.strip()}")
             host.save(world).result()
-            for each in range(len(world["seats"])):
-                send(each, world["moves"][-1])
+            for each in host.seats:
+                send(each.seat, world["moves"][-1])
 
 
 listener = socket.create_server(host.address)
@@ -80,6 +84,32 @@ new_game = World
 listener = socket.create_server(host.address)
 if not Path(__file__).with_name("died").exists():
     connections = [listener.accept() for _ in range(2)]
+"""
+FLEET = """
+import socket, sys, types
+import failover.hosting
+
+host = failover.hosting.attach(state_types=[types.SimpleNamespace])
+age = "an old" if host.load() else "a new"
+listener = socket.create_server(host.address)
+connection, _ = listener.accept()
+connection.sendall(f"Size {host.options['size']} with {sys.argv[1:]} in {age} world\\n".encode())
+
+
+def new_game():
+    return types.SimpleNamespace(winner=None)
+
+
+def play_turn(world):
+    world.winner = host.owner.name
+
+
+"""
+BOARD = """
+import socket, sys
+
+for line in socket.create_connection((sys.argv[1], int(sys.argv[2]))).makefile():
+    print(line, end="")
 """
 FORKING_CLIENT = """
 import multiprocessing, os, socket, sys
@@ -196,15 +226,19 @@ def test_the_guides_ending_closes_its_client_even_if_the_first_server_dies_befor
     assert "is the host" not in game.output[since:]
 
 
-def test_the_guides_join_gives_a_returner_the_same_seat_and_all_moves(tmp_path):
+def play(player, move, line_count):
+    with socket.create_connection(player.address, DEADLINE_S) as connection, connection.makefile() as lines:
+        connection.sendall(f"{move}\n".encode())
+        return [lines.readline().strip() for _ in range(line_count)]
+
+
+@pytest.mark.parametrize("release", [None, PREVIOUS])
+def test_the_guides_join_gives_a_returner_the_same_seat_and_all_moves(tmp_path, request, release):
+    if release:
+        request.getfixturevalue("released")
+    join = readme.released_blocks(release, GUIDE)[0] if release else JOIN
     server = tmp_path / "server.py"
-    server.write_text(BEFORE_JOIN + JOIN + AFTER_JOIN)
-
-    def play(player, move, line_count):
-        with socket.create_connection(player.address, DEADLINE_S) as connection, connection.makefile() as lines:
-            connection.sendall(f"{move}\n".encode())
-            return [lines.readline().strip() for _ in range(line_count)]
-
+    server.write_text(BEFORE_JOIN + join + AFTER_JOIN)
     with ScriptGame(server=str(server), bind="127.0.0.1") as game:
         ada = game.start("Ada")
         ben = game.start("Ben")
@@ -215,6 +249,29 @@ def test_the_guides_join_gives_a_returner_the_same_seat_and_all_moves(tmp_path):
         ada.kill()
         ben.expect("Ben is now the host", since)
         assert play(ben, "d5", 4) == ["seat 1", "0 plays e4", "1 plays e5", "1 plays d5"]
+
+
+def test_the_guides_join_gives_a_replacement_the_kicked_players_seat(tmp_path):
+    server = tmp_path / "server.py"
+    server.write_text(BEFORE_JOIN + JOIN + AFTER_JOIN)
+    with ScriptGame(server=str(server), bind="127.0.0.1", max_players=2) as game:
+        ada, typo = game.start("Ada"), game.start("Bne")
+        assert play(typo, "e5", 2) == ["seat 1", "1 plays e5"]
+        game.kick(ada, typo)
+        assert play(game.start("Ben"), "d5", 3) == ["seat 1", "1 plays e5", "1 plays d5"]
+
+
+def test_the_guides_options_and_arguments_reach_the_server_of_each_match(tmp_path):
+    (tmp_path / "play.py").write_text(WITHOUT_TOOLKITS + PLAY)
+    (tmp_path / "server.py").write_text(FLEET + REMATCH)
+    (tmp_path / "board.py").write_text(BOARD)
+    with Program(sys.executable, tmp_path / "play.py") as ada:
+        ada.type("Ada", "")
+        for _ in range(2):
+            ada.next_line(r"^Size 10 with \['--verbose'\] in a new world$")
+            ada.next_line("^Ada wins.$")
+            wait_for(lambda: ada.type("/again") or ada.poll_line("Type /start"), lambda: ada.output)
+            ada.type("/start")
 
 
 def test_a_client_that_forks_sees_its_connection_close(tmp_path):

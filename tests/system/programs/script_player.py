@@ -59,6 +59,8 @@ def obey(hosting):
             tunnel.DIRECT_BYTES_PER_S = float(argument)
         elif command == "restart":
             hosting.restart_server()
+        elif command == "kick":
+            hosting.kick(argument).add_done_callback(lambda reply: report("kick done", reply.exception()))
         elif command == "leave":
             hosting.leave()
         elif command == "choose":

@@ -136,6 +136,13 @@ class ScriptGame(ExitStack):
         self.code = player.status()["code"] or self.code
         return player
 
+    def kick(self, owner, player):
+        """Later players get the new ticket."""
+        owner.type(f"kick {player.name}")
+        owner.expect("kick done: None")
+        player.expect("RoomClosed")
+        self.code = wait_for(lambda: owner.status()["code"], "a new ticket")
+
 
 def exchange_datagram(player, data):
     """Return the server's answer, which UDP can lose."""

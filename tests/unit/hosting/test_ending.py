@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.player.ending import (
+from failover.hosting.ending import (
     LAGGING_S,
     LAST_MESSAGES_S,
     REOPENED_S,

@@ -77,6 +77,8 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.hosting.client.command",
         "failover.hosting.client.runner",
         "failover.hosting.player.handle.ScriptHosting",
+        "failover.hosting.player.matches.Lobby",
+        "failover.hosting.player.supervisor.Launch",
         *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
         *(f"failover.hosting.{name}" for name in failover.hosting.__all__),
     ),
@@ -106,7 +108,7 @@ PRIVATE_OUTSIDE_THE_LIBRARY = {
     "failover/ui/pyglet_keyboard.py": ("_display", "_event_text_symbol", "_key_names", "_view", "_x_ic"),
     "failover/ui/shared_input.py": ("_winapi",),
 }
-WITHOUT_IO = {f"failover/hosting/player/{name}.py" for name in ("phases", "ending", "loops")}
+WITHOUT_IO = {f"failover/hosting/{name}.py" for name in ("ending", "player/phases", "player/loops")}
 ROOMS_FOR_HOSTING = {
     *(f"failover.rooms.own_server.{name}" for name in failover.rooms.own_server.__all__),
     "failover.rooms.rules.type_codecs.TYPE_CODECS",

@@ -51,6 +51,7 @@ SAMPLES = {
         "../README": 4,  # the last: portable/test_readme_programs.py
         "hosting/saving": 2,
         "hosting/server-script": 2,
+        "hosting/matches": 2,
     },
     "system/processes/test_sidecar_page.py": {"engines/other-languages": 1},
 }

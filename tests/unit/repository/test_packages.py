@@ -28,14 +28,14 @@ ORDERS = {
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests progress_mark salvage saved session tryout_folder tryout opening"
     " own_server local __init__",
-    "failover.hosting": "loopback save_queue world server period locator availability restarts role coordinator"
-    " carrier handle children client player opening __init__",
+    "failover.hosting": "loopback save_queue world ending arguments server period locator availability"
+    " restarts role coordinator carrier handle children client player opening __init__",
     "failover.hosting.carrier": "packets outbox channel pipe tunnel callers origins client_end ports"
     " server_end __init__",
     "failover.hosting.server": "messages reports startup packed crashes listeners descendants attachment",
     "failover.hosting.children": "command reaper containment output",
     "failover.hosting.client": "terminal_modes browser command connections runner",
-    "failover.hosting.player": "process loops server dialer waits phases readiness advice ending supervisor"
+    "failover.hosting.player": "process loops matches server dialer waits phases readiness advice supervisor"
     " handle",
     "failover.ui": "launcher start_model overlay_model transcript shared_input console terminal theme layout"
     " screen start_view overlay_view pygame pyglet_keyboard pyglet launch_terminal launch_window launching"

@@ -17,6 +17,8 @@ EXAMPLES = [
     MOVE,
     commands.Batch((MOVE, commands.Malformed())),
     commands.Ready(True),
+    commands.PlayAgain(2),
+    commands.StartServer(2),
     commands.Watch(False),
     commands.Tick(),
     commands.WatcherTick(),

@@ -154,10 +154,8 @@ def test_quitting_between_matches_keeps_the_seat_and_a_returner_joins_whatever_i
 def test_a_newcomer_gets_the_lowest_seat_that_a_kick_or_leaving_has_freed(game):
     ada, ben, cyn = players = [game.start(name, max_players=28) for name in ("Ada", "Ben", "Cyn")]
     wait_until_hosting(*players)
-    ada.type("kick Ben")
-    ben.expect("RoomClosed")
+    game.kick(ada, ben)
     wait_for(lambda: cyn.ask("table")["seats"] == {"Ada": 0, "Cyn": 2}, "the seat to be free")
-    game.code = wait_for(lambda: (code := ada.status()["code"]) != game.code and code, "a new ticket")
     dev = game.start("Dev", max_players=28)
     assert dev.ask("table")["seat"] == 1
 

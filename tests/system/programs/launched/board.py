@@ -1,6 +1,7 @@
-"""A tkinter client without the library: `board.py HOST PORT NAME`. Space is a click, and `e` ends the game.
+"""A tkinter client without the library: `board.py HOST PORT NAME`. Space is a click.
 
-Its window's title has the name, the count and the process ID, and says when the connection has closed.
+The key `e` ends the game, and `r` only the match. The window's title has the name, the count and the process ID,
+and says when the connection has closed.
 """
 
 import os
@@ -36,6 +37,7 @@ root.geometry("640x560+20+20")
 label = tk.Label(root, font=("", 48))
 label.pack(expand=True)
 root.bind("<space>", lambda event: connection.sendall(b"click\n"))
+root.bind("r", lambda event: connection.sendall(b"rematch\n"))
 root.bind("e", lambda event: connection.sendall(b"end\n"))
 receiver = threading.Thread(target=receive, daemon=True)
 receiver.start()

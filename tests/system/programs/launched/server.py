@@ -30,6 +30,11 @@ def serve(connection):
         for line in connection.makefile():
             if line == "end\n":
                 host.end(f"The game took {world['clicks']} clicks.")
+            elif line == "rematch\n":
+                host.end(f"The match took {world['clicks']} clicks.", rematch=True)
+            elif line == "print\n":
+                print("the server's secret")
+                count(0)
             elif line == "pid\n":
                 connection.sendall(f"pid {os.getpid()}\n".encode())
             elif line == "bye\n":

@@ -96,6 +96,20 @@ class ScreensWindow(Window):
         self.display.run("xdotool", "windowactivate", self.id)  # a window can have the focus and still be covered
         self.click_at(line.x, line.y)
 
+    def start_match(self) -> None:
+        """Click a lobby's button until it is gone. It moves whenever a player or a warning appears."""
+        self.shows("Start the match")
+
+        def has_started() -> bool:
+            for line in self.lines:
+                if line.text == "Start the match":
+                    self.display.run("xdotool", "windowactivate", self.id)
+                    self.click_at(line.x, line.y)
+                    return False
+            return True
+
+        self.wait(has_started, "the match to start")
+
     def enter_name(self, name: str) -> None:
         """Type a name into a start screen that has remembered none."""
         self.shows("Your name")

@@ -1,11 +1,11 @@
 """The end of a game on one computer, as a state machine that does no I/O.
 
-The end begins once this computer's copy holds the text that `ServerHost.end` has committed. The time since then
+The end begins once this computer's copy holds the text that a server's `end` has committed. The time since then
 decides the server's `Stage`. Every wait is bounded, because a client may never read, and the host may fail:
 
     RUNNING --> LAST_MESSAGES --> DRAINING --> EXPIRED
 
-The player's `EndPhase` also depends on `EndFacts`, so the supervisor may call `advance` at any time:
+The player's `EndPhase` also depends on `EndFacts`, so `advance` may be called at any time:
 
     PLAYING --> RECEIVING --+-- the player was playing -----------------------> FINAL
                             +-- the copy was reopened --> SEARCHING <--> OFFERING <--> FINAL
@@ -54,11 +54,12 @@ class EndPhase(enum.Enum):
 
 @dataclass(frozen=True, kw_only=True)
 class EndFacts:
-    """What the supervisor observes at one moment."""
+    """What this computer observes at one moment."""
 
     text: str
     """The committed text, or "" if there is none, or if the player has given up this copy."""
     has_tunnel: bool
+    """Whether the client can reach a server."""
     is_client_reading: bool
     """Whether the client has a connection on which more data can arrive."""
     is_rejoin_offered: bool
@@ -101,7 +102,7 @@ class Ending(WindDown):
         super().__init__()
         self.phase = EndPhase.PLAYING
         self.text = ""
-        """The script's text, once the player should see it."""
+        """The server's text, once the player should see it."""
         self._was_playing = False
         self._awaited: set[bytes] = set()
         """The other players who have been connected since the end."""
