@@ -16,7 +16,8 @@ from failover.hosting.children.command import find_command
 from failover.hosting.coordinator import Coordinator
 from failover.hosting.handle import Hosting
 from failover.hosting.player.handle import ScriptHosting
-from failover.hosting.player.supervisor import Launch, Setup, Supervisor
+from failover.hosting.player.setup import Launch, Setup
+from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.role import HostRole
 from failover.hosting.world import Caller, Keeper, Migrate, check_world_arguments
 from failover.rooms import Room, SavedRoom, is_tryout, list_rooms, saved_rooms

@@ -13,7 +13,7 @@ from failover.hosting.children.command import find_command
 from failover.hosting.client.command import ClientCommand, Page, find_client, open_page
 from failover.hosting.client.runner import LaunchedClient, Permission
 from failover.hosting.player.handle import ScriptHosting
-from failover.hosting.player.supervisor import Launch
+from failover.hosting.player.setup import Launch
 from failover.rooms import is_tryout
 from failover.ui.launch_terminal import TerminalScreens
 from failover.ui.launch_window import open_window

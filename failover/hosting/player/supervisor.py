@@ -1,8 +1,7 @@
 """Runs the script's processes as `phases` decides, and publishes what the player must know about them."""
 
-from collections.abc import AsyncIterator, Callable, Collection
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
-from dataclasses import dataclass
 from functools import partial
 from typing import NoReturn
 
@@ -15,7 +14,6 @@ from failover.hosting.availability import STEP_S, unable_computers
 from failover.hosting.carrier.client_end import ClientEnd
 from failover.hosting.carrier.packets import SERVER_ID_SIZE, parse_untrusted
 from failover.hosting.carrier.tunnel import Tunnel
-from failover.hosting.children.command import Command
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.runner import LaunchedClient
 from failover.hosting.ending import LAGGING_S
@@ -29,6 +27,7 @@ from failover.hosting.player.phases import START_TIMEOUT_S, Action, Facts, Life,
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.player.readiness import Readiness
 from failover.hosting.player.server import Server
+from failover.hosting.player.setup import Setup
 from failover.hosting.player.waits import NOTICE_S, SILENT_S, WAIT_S, Explanation, Waits
 from failover.hosting.role import HostRole
 from failover.hosting.server import messages
@@ -44,30 +43,6 @@ log = player_logger()
 
 OPENING_TIMEOUT_S = 30.0
 STANDBY_POLL_S = 1.0
-
-
-@dataclass(frozen=True)
-class Launch:
-    """What `launch` passes to `share_hosting`, in a private option."""
-
-    has_lobby: bool
-    """Whether the players of a new game gather before its first match."""
-    shares_terminal: bool
-    """Whether the client must have the terminal to itself."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class Setup:
-    """The arguments of `share_hosting` that concern the script."""
-
-    command: Command
-    origins: Collection[str]
-    options: bytes
-    """The encoded `server_options`, which count only if the game has none yet."""
-    freeze_timeout_s: float
-    port_key: str
-    """Identifies the player and the game, for `bind_usual_pair`."""
-    launch: Launch | None
 
 
 @ki_protected
@@ -463,6 +438,7 @@ class Supervisor(OwnServer):
 
     def _on_roster(self) -> None:
         self._advance()
+        self._advance_ending()  # before the dialer wakes
         if self._server is not None:
             self._server.review_players()
         self._changed.notify()

@@ -72,7 +72,7 @@ def obey(hosting):
 def main():
     options = json.loads(sys.argv[1])
     if options.pop("has_lobby", False):
-        from failover.hosting.player.supervisor import Launch
+        from failover.hosting.player.setup import Launch
 
         options["_launch"] = Launch(has_lobby=True, shares_terminal=False)
     try:

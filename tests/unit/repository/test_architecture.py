@@ -78,7 +78,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.hosting.client.runner",
         "failover.hosting.player.handle.ScriptHosting",
         "failover.hosting.player.matches.Lobby",
-        "failover.hosting.player.supervisor.Launch",
+        "failover.hosting.player.setup.Launch",
         *(f"failover.rooms.{name}" for name in failover.rooms.__all__),
         *(f"failover.hosting.{name}" for name in failover.hosting.__all__),
     ),
