@@ -75,6 +75,7 @@ class Advice:
         self._name = command.name
         self._warned: set[str] = set()
         self._failure = ""
+        self._match = 0
         self._unsaved_s = 0.0
         self._play: tuple[Server, UnsavedPlay] | None = None
 
@@ -109,10 +110,13 @@ class Advice:
         for mistake in server.process.mistakes.values():
             if mistake.kind != "child":  # a helper may simply be faster, so this only explains a timeout
                 self._warn(mistake.kind, f"{self._name} {mistake.text}")
+        if server.match != self._match:
+            self._match = server.match
+            self._unsaved_s = 0.0
         # A server whose only player is waiting for an opponent may have nothing to save.
         if server.end is not None and (self._unsaved_s or (server.end.has_had_players and player_count > 1)):
             self._unsaved_s += STEP_S
-        if self._unsaved_s >= UNSAVED_S and world == NO_WORLD and not server.has_saved:
+        if self._unsaved_s >= UNSAVED_S and world == NO_WORLD and not server.has_saved and not server.ending:
             self._warn("unsaved", self._describe_missing_save())
         if is_tryout() and self._is_save_stale(server, world):
             self._warn(
