@@ -32,6 +32,9 @@ def test_a_round_with_every_kind_of_fault_causes_no_violations(play, workload):
     if workload == "script":
         assert {*SCRIPT_FAULTS, "end"} <= report["actions"].keys()
         assert report["launched_clients"]
+        assert report["lobbies"] >= 2
+        assert report["matches"] >= 2
+        assert report["lingered_into_next_match"]
 
 
 class LateReturn(Evening):

@@ -1,13 +1,21 @@
 """The world of the game that is played all evening. It knows nothing about failover."""
 
+import re
 import zlib
+from typing import NamedTuple
 
+MAX_PLAYERS = 5
 TICK_RATE = 30
 TICKS_PER_LAP = 45
 TILES = 900
 CARTS = 20
 DIGS_EVERY = 8
 """About one in this many entries changes the map."""
+
+
+class Result(NamedTuple):
+    text: str
+    match: str
 
 
 class Tile:
@@ -28,7 +36,9 @@ class Cart:
 
 
 class World:
-    def __init__(self):
+    def __init__(self, match=None):
+        self.match = match
+        """Identifies the world in a game that has rematches."""
         self.map = [Tile() for _ in range(TILES)]
         self.carts = [Cart(self, speed) for speed in range(1, CARTS + 1)]
         self.ticks = 0
@@ -37,6 +47,7 @@ class World:
         self.length = 0
         self.digs = 0
         self.is_over = False
+        self.has_rematch = False
         self.cargo = b""
         """Makes the world slow to download."""
         self.last_moves = {}
@@ -68,7 +79,12 @@ class World:
 
     def dump(self):
         """Return what the checks need."""
-        return {"history": self.history, "depths": [tile.depth for tile in self.map]}
+        return {"match": self.match, "history": self.history, "depths": [tile.depth for tile in self.map]}
+
+    def result(self):
+        """Return the text for the end of this match. It differs for each history."""
+        checksum = zlib.crc32(self.history.encode())
+        return f"Match {self.match} is over after {self.length} moves, with the checksum {checksum}."
 
     def summary(self):
         """Return what a client draws, and whether the static map fits the rest of this world."""
@@ -76,6 +92,12 @@ class World:
         shares_tiles = all(cart.tile is self.map[int(cart.distance) % TILES] for cart in self.carts)
         is_whole = has_all_digs and shares_tiles
         return {"ticks": self.ticks, "length": self.length, "is_whole": is_whole, "has_cargo": bool(self.cargo)}
+
+
+def find_result(text):
+    """Return the `World.result` that a text contains, or None."""
+    found = re.search(r"Match (\w+) is over after \d+ moves, with the checksum \d+\.", text)
+    return found and Result(found[0], found[1])
 
 
 def tile_dug_by(entry):

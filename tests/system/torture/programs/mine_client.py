@@ -13,7 +13,7 @@ import time
 from contextlib import suppress
 from pathlib import Path
 
-from tests.system.torture.programs.line_connection import Connection
+from tests.system.torture.programs.line_connection import Connection, view_request
 from tests.system.torture.support.records import Notes
 
 FRAME_S = 0.05
@@ -35,15 +35,15 @@ def play(address, records):
             notes.add(at=time.monotonic(), **answer)
             if answer.get("entry") == pending:
                 pending = None
+        if requests.exists():
+            connection.send(requests.read_text())
+            requests.unlink()
         if pending is None and frame % FRAMES_PER_MOVE == 0:
             pending = f"{records.stem}-{os.getpid()}.{frame + 1}"
             notes.add(at=time.monotonic(), kind="sent", entry=pending)
             connection.send(pending)
-        if requests.exists():
-            connection.send(requests.read_text())
-            requests.unlink()
         with suppress(OSError):
-            udp.sendto(b"view", address)
+            udp.sendto(view_request(), address)
             while True:
                 view = json.loads(udp.recv(1000))
         window.add(view=view, pending=pending)

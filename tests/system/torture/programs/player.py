@@ -1,8 +1,8 @@
 """A player's program: keeps making moves, and records everything that the ready-made screens would show.
 
 It reads these commands, each of which stands for a button: `kick NAME`, `choose NAME`, `restart`, `close` and
-`leave`. The command `dump` records the world, and `hand_over NAME` calls that method. `end`, `load` and `unload`
-are requests to a server script.
+`leave`. The command `dump` records the world, and `hand_over NAME` calls that method. `end`, `rematch MATCH`,
+`load` and `unload` are requests to a server script.
 """
 
 import itertools
@@ -37,8 +37,9 @@ class Player:
         self._has_finished = False
         self._prompt = None
         self._restart = None
+        self._lobby_actions = ()
         self._rows = ()
-        """The prompt and the list of players as they were last drawn. Commands act only on these."""
+        """The buttons and the list of players as they were last drawn. Commands act only on these."""
 
     def run(self):
         if self._options["is_launched"]:
@@ -61,7 +62,9 @@ class Player:
         """Return False once the program should exit. A game that has ended stays on the screen."""
         game.step()
         self._run_command(handle, game, _read_command())
-        self._has_finished |= handle.is_closed and not getattr(handle, "has_ended", False)
+        if handle.is_closed and not getattr(handle, "has_ended", False):
+            self.record("closed", text=handle.prompt.text if handle.prompt else "")
+            self._has_finished = True
         if self._has_finished:
             return False
         if frame % FRAMES_PER_MOVE == 0 and game.can_move:
@@ -79,6 +82,7 @@ class Player:
         elif model.code:
             model.join()
         else:
+            self.record("created")
             model.host()
         for frame in _frames():
             if (handle := model.poll()) is not None:
@@ -111,6 +115,7 @@ class Player:
         state = overlay.state()
         self._rows = state.players
         self._restart = state.restart
+        self._lobby_actions = state.lobby_actions
         me = next((each for each in state.players if "You" in each.notes), None)
         self._draw(
             state.prompt,
@@ -120,6 +125,7 @@ class Player:
             is_host=me is not None and "Host" in me.notes,
             is_owner=me is not None and "Owner" in me.notes,
             has_ended=state.has_ended,
+            lobby=state.lobby_text,
             **game.screen(),
         )
 
@@ -127,12 +133,16 @@ class Player:
         self._prompt = prompt
         text = prompt.text if prompt else ""
         choices = [each.name for each in prompt.choices] if prompt else []
+        choices += [each.name for each in self._lobby_actions]
         self.record("screen", prompt=text, choices=choices, **values)
 
     def _choose(self, name):
         if self._prompt and (choice := self._prompt.find(name)):
             self.record("chose", choice=name)
             choice.choose()
+        elif action := next((each for each in self._lobby_actions if each.name == name), None):
+            self.record("chose", choice=name)
+            action.run()
 
     def _run_command(self, handle, game, words):
         match words:
@@ -144,8 +154,8 @@ class Player:
                 self._choose(name)
             case ["dump"]:
                 game.dump()
-            case ["end" | "load" | "unload" as word]:
-                game.request(word)
+            case ["end" | "load" | "unload"] | ["rematch", _]:
+                game.request(" ".join(words))
             case ["restart"] if self._restart:
                 self._restart()
             case ["hand_over", name]:
@@ -153,6 +163,7 @@ class Player:
             case ["close"]:
                 self._has_finished = True
             case ["leave"]:
+                self.record("chose", choice="leave")
                 handle.leave()
 
 

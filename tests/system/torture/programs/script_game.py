@@ -8,11 +8,18 @@ from contextlib import suppress
 from pathlib import Path
 
 from failover.ui import Launcher
-from tests.system.torture.programs.line_connection import Connection
+from tests.system.torture.programs.line_connection import Connection, view_request
+from tests.system.torture.programs.mine import MAX_PLAYERS
 
 GAME_ID = "org.example.scripted-mine"
-OPTIONS = {"server": Path(os.environ.get("FAILOVER_ROOMS", ""), "server.py"), "continue_after_s": 5}
-"""Each laptop has its own copy of the script, which the driver can break."""
+FOLDER = Path(os.environ.get("FAILOVER_ROOMS", ""))
+OPTIONS = {
+    "server": FOLDER / "server.py",
+    "server_options": {"chosen_by": FOLDER.name},
+    "max_players": MAX_PLAYERS,
+    "continue_after_s": 5,
+}
+"""Each laptop has its own options, and its own copy of the script, which the driver can break."""
 RETRY_S = 1.0
 """How long the client waits for an answer before it sends the move again."""
 RECONNECT_EVERY = 3
@@ -52,7 +59,7 @@ class ScriptGame:
         except OSError:
             self._disconnect()
         with suppress(OSError):
-            self._udp.sendto(b"view", self._hosting.address)
+            self._udp.sendto(view_request(), self._hosting.address)
             while True:
                 self._view = json.loads(self._udp.recv(1000))
 
@@ -68,7 +75,7 @@ class ScriptGame:
         if self._connection is None:
             self._connection = Connection(self._hosting.address)
         for answer in self._connection.receive():
-            if answer["kind"] == "world":
+            if answer["kind"] in ("world", "reached"):
                 self._record(**answer)
             elif answer["entry"] == self._pending:
                 self._record(**answer)

@@ -1,20 +1,22 @@
 """Judges an evening from what the players' programs recorded. The checks know nothing about the faults.
 
 Every move, timer and lap adds an entry to the world's history. A reply or an event reports the entry's position,
-at which the last world of the evening must still have it.
+at which the last world of its match must still have it. Only the workload "script" has several matches.
 """
 
 import bisect
 import itertools
 import re
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter
+from collections.abc import Iterator
 from operator import itemgetter
 from typing import Any
 
 from tests.system.torture.programs import mine
 from tests.system.torture.support.checks import Verdict
+from tests.system.torture.support.match_checks import Matches
 from tests.system.torture.support.people import Record
+from tests.system.torture.support.records import grouped
 
 PHONE_NAME = "Phone"
 UNEXPLAINED_MAX_S = {"room": 8.0, "hosting": 8.0, "script": 5.0}
@@ -33,27 +35,30 @@ def judge(records: list[Record], round_ends: list[float], verdict: Verdict, work
     At each of `round_ends`, all players were in one game, whose world they recorded right afterward.
     """
     records = sorted(records, key=itemgetter("at"))
-    kinds = _grouped(records, itemgetter("kind"))
-    processes = _grouped(records, itemgetter("process")).values()
-    history = kinds["world"][-1]["history"].split() if kinds["world"] else []
+    kinds = grouped(records, itemgetter("kind"))
+    processes = grouped(records, itemgetter("process")).values()
+    matches = Matches(records, round_ends)
+    histories = {match: world["history"].split() for match, world in matches.last_worlds().items()}
     judged_until = max(round_ends, default=0.0)
     reported = [each for each in kinds["confirmed"] + kinds["event"] if each["at"] < judged_until]
-    missing = [each for each in reported if history[each["position"] :][:1] != [each["entry"]]]
+    missing = [each for each in reported if not _is_in(histories.get(each.get("match"), []), each)]
     consent = Consent(kinds, round_ends)
     waits = [wait for process in processes for wait in _unexplained_waits(process)]
-    applied = Counter(history)
+    applied = set().union(*histories.values())
     warned = {each["process"] for each in kinds["screen"] if "cannot take over" in each["prompt"]}
 
     verdict.count("lost", (str(each) for each in missing if not consent.covers(each)))
-    verdict.count("doubled", (entry for entry, count in applied.items() if count > 1))
+    verdict.count("doubled", (entry for history in histories.values() for entry in _doubled(history)))
     verdict.count("rejected but applied", (str(each) for each in kinds["rejected"] if each["entry"] in applied))
-    verdict.count("out of order", _out_of_order(history))
+    verdict.count("out of order", (text for history in histories.values() for text in _out_of_order(history)))
     verdict.count("events", (text for process in processes for text in _skipped_or_repeated_events(process)))
-    verdict.count("map", _wrong_maps(kinds["world"], kinds["screen"]))
+    verdict.count("map", _wrong_maps(kinds["world"] + kinds["ending"], kinds["screen"]))
     verdict.count("no reason", (text for seconds, text in waits if seconds > UNEXPLAINED_MAX_S[workload]))
     verdict.count("lost seat", _changed_identities(kinds["screen"]))
     verdict.count("ending", _wrong_endings(kinds["screen"], kinds["confirmed"], judged_until))
     verdict.count("rules failed", map(str, kinds["RulesFailed"] + kinds["OutOfSync"]))
+    if workload == "script":
+        matches.judge(verdict)
     return {
         "confirmed": len(kinds["confirmed"]),
         "given_up_by_choice": sum(each["kind"] == "confirmed" and consent.covers(each) for each in missing),
@@ -92,6 +97,15 @@ class Consent:
 
     def _round_of(self, record: Record) -> int:
         return bisect.bisect(self._round_ends, record["at"])
+
+
+def _is_in(history: list[str], record: Record) -> bool:
+    position = record["position"]
+    return history[position : position + 1] == [record["entry"]]
+
+
+def _doubled(history: list[str]) -> list[str]:
+    return [entry for entry, count in Counter(history).items() if count > 1]
 
 
 def _out_of_order(history: list[str]) -> Iterator[str]:
@@ -174,18 +188,12 @@ def _awaited_tick(screen: Record) -> str:
 def _reason(screen: Record) -> str:
     """A warning about a standby explains no wait."""
     is_about_standby = re.match(r"\w+'s computer cannot take over", screen["prompt"])
-    return screen.get("notice", "") if is_about_standby else screen["prompt"] or screen.get("notice", "")
+    prompt = "" if is_about_standby else screen["prompt"]
+    return prompt or screen.get("lobby") or screen.get("notice", "")
 
 
 def _changed_identities(screens: list[Record]) -> Iterator[str]:
-    for name, own in _grouped(screens, itemgetter("name")).items():
+    for name, own in grouped(screens, itemgetter("name")).items():
         ids = {each["id"] for each in own if each["id"]}
         if len(ids) > 1:
             yield f"{name} played as {sorted(ids)}"
-
-
-def _grouped(records: Iterable[Record], key: Callable[[Record], str]) -> defaultdict[str, list[Record]]:
-    groups = defaultdict(list)
-    for record in records:
-        groups[key(record)].append(record)
-    return groups

@@ -12,11 +12,13 @@ from typing import Any
 import psutil
 
 from tests.support.paths import ROOT
+from tests.system.torture.support.records import read_notes
 
 LAPTOP = (sys.executable, "-m", "tests.system.torture.programs.player")
 PHONE = ("node", "tests/system/torture/programs/phone.js")
 SCRIPT = "from tests.system.torture.programs.mine_server import main\n\nmain()\n"
 DELAY_FILE = "delay"
+SERVER_FILE = "server.jsonl"
 POISON_FILE = "poison"
 """While this is in the evening's folder, every move crashes the server, which then appends a character."""
 BROKEN_SCRIPT = "raise SystemExit(1)\n"
@@ -152,6 +154,11 @@ class Person:
             if record["kind"] in kinds:
                 found.append(record)
         return found
+
+    def read_server_records(self) -> list[Record]:
+        """Return what the server scripts on the person's laptop have recorded."""
+        notes = read_notes(self._script.with_name(SERVER_FILE))
+        return [each | {"name": self.name, "process": f"{self.name}-server"} for each in notes]
 
     def _read_records(self) -> None:
         with self._path("jsonl").open("rb") as file:

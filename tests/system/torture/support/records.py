@@ -7,7 +7,8 @@ means that the operation never started, and a truncated return record leaves its
 
 import json
 import os
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -47,3 +48,11 @@ def newest_note(path: Path) -> dict[str, Any] | None:
     except FileNotFoundError:
         return None
     return json.loads(lines[-1]) if lines else None
+
+
+def grouped[T](records: Iterable[T], key: Callable[[T], str]) -> defaultdict[str, list[T]]:
+    """Group the records by a key, and keep their order."""
+    groups = defaultdict(list)
+    for record in records:
+        groups[key(record)].append(record)
+    return groups
