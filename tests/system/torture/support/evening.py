@@ -399,7 +399,7 @@ class Evening:
     # --- matches ---
 
     def _gather_in_lobby(self, creator: Person) -> None:
-        """The second player waits on the start screen, and the third will join a running match."""
+        """Hold the first match back until a second player is waiting too, on a start screen."""
         self._intermissions.is_gathering = True
         self._wait(lambda: creator.screen.get("lobby") and self._code, "the first lobby")
         self._join()

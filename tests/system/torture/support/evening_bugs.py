@@ -8,15 +8,18 @@ from dataclasses import dataclass, replace
 
 import trio
 
+from failover.hosting.player.matches import Matches
 from failover.hosting.player.process import ScriptProcess
 from failover.hosting.player.supervisor import Supervisor
 from failover.hosting.save_queue import SaveQueue
-from failover.hosting.server.messages import Start
+from failover.hosting.server.messages import Players, Start
 from failover.rooms import Room
 from failover.rooms.host.proposer import Proposer
+from failover.rooms.own_server import WorldLog
 from failover.rooms.player.requests import KeyedRequest
 from failover.rooms.protocol.commands import Batch, Move
 from failover.rooms.reply import Reply
+from failover.worlds import NO_WORLD
 
 
 @dataclass(frozen=True)
@@ -94,6 +97,57 @@ def restart_forgets_the_saved_game() -> None:
     shutil.rmtree(os.environ["FAILOVER_ROOMS"], ignore_errors=True)
 
 
+def rematch_keeps_the_world() -> None:
+    with_world = WorldLog._with_world
+
+    def keep_instead_of_clearing(self, world, room):
+        if world == NO_WORLD and room.match:
+            return room
+        return with_world(self, world, room)
+
+    WorldLog._with_world = keep_instead_of_clearing
+
+
+def next_match_dismisses_the_result() -> None:
+    advance = Matches.advance
+
+    def agree_and_advance(self, room, *arguments):
+        if not room.is_gathering:
+            self._agreed = room.match
+        advance(self, room, *arguments)
+
+    Matches.advance = agree_and_advance
+
+
+def seats_close_ranks() -> None:
+    """`host.seats` numbers the players by their index, so a free seat moves everyone behind it."""
+    send = ScriptProcess.send
+
+    def send_renumbered(self, message):
+        if isinstance(message, Players):
+            seats = [(player_id, name, index) for index, (player_id, name, _) in enumerate(message.seats)]
+            message = message._replace(seats=seats)
+        send(self, message)
+
+    ScriptProcess.send = send_renumbered
+
+
+def server_gets_its_own_computers_options() -> None:
+    start = Supervisor._start_server
+    send = ScriptProcess.send
+
+    def start_with_own_options(self, period):
+        def send_own(process, message):
+            if isinstance(message, Start):
+                message = message._replace(options=self.setup.options)
+            send(process, message)
+
+        ScriptProcess.send = send_own
+        start(self, period)
+
+    Supervisor._start_server = start_with_own_options
+
+
 BUGS = {
     bug.plant.__name__: bug
     for bug in (
@@ -103,5 +157,9 @@ BUGS = {
         Bug(save_is_confirmed_before_its_commit, "hosting", "lost"),
         Bug(restart_forgets_the_saved_game, "hosting", "no progress"),
         Bug(next_server_loads_a_stale_save, "script", "lost"),
+        Bug(rematch_keeps_the_world, "script", "old world"),
+        Bug(next_match_dismisses_the_result, "script", "result"),
+        Bug(seats_close_ranks, "script", "seats"),
+        Bug(server_gets_its_own_computers_options, "script", "options"),
     )
 }

@@ -155,7 +155,10 @@ def _wrong_maps(worlds: list[Record], screens: list[Record]) -> Iterator[str]:
 def _wrong_endings(screens: list[Record], confirmed: list[Record], since: float) -> Iterator[str]:
     """All players read the same result, which is never taken back, and counts every move of the last round."""
     endings = [each for each in screens if each.get("has_ended")]
-    lengths = {int(re.search(r"after (\d+) moves", each["prompt"])[1]) for each in endings}
+    texts = {each["prompt"] for each in endings}
+    found = {text: re.search(r"The mine has closed after (\d+) moves", text) for text in texts}
+    yield from (f"the game has ended with another text: {text}" for text in texts if not found[text])
+    lengths = {int(each[1]) for each in found.values() if each}
     if len(lengths) > 1:
         yield f"the game has ended after {sorted(lengths)} moves"
     for move in confirmed:
