@@ -16,7 +16,8 @@ These test rooms, `share_hosting` and server scripts:
 - `player` and `phone.js` play the game in `mine`, through `room_game`, `hosted_game`, `script_game` or
   `launched_game`.
 - `evening_checks` verifies their records, and `evening_bugs` contains the bugs that it must detect.
-- `intermissions` makes the players' choices between two matches, and `match_checks` verifies the matches.
+- `rematch_evening` adds lobbies and rematches to the run of a script. `intermissions` makes the players' choices
+  between two matches, and `match_checks` verifies the matches.
 - `questions` compares the prompts with the faults.
 
 The test cannot lose unsynchronized writes, because SIGKILL leaves the kernel's page cache intact. Nor does it

@@ -13,7 +13,8 @@ from pathlib import Path
 
 from tests.system.network.support.namespaces import NoLab
 from tests.system.torture.support import evening_bugs, planted
-from tests.system.torture.support.evening import WORKLOADS, Evening
+from tests.system.torture.support.evening import WORKLOADS
+from tests.system.torture.support.rematch_evening import evening_class
 from tests.system.torture.support.runner import Torture
 
 WORKLOAD_OF_BUG = dict.fromkeys(planted.BUGS, "registers")
@@ -48,7 +49,7 @@ def main() -> int:
     print(f"{workload}, seed {seed}, {given.minutes:g} minutes", flush=True)
     try:
         if workload in WORKLOADS:
-            report = Evening(workload, seed, given.minutes, folder, given.planted).run()
+            report = evening_class(workload)(workload, seed, given.minutes, folder, given.planted).run()
         else:
             report = Torture(seed, given.minutes, folder, given.planted).run()
     except NoLab as error:

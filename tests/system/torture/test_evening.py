@@ -5,13 +5,15 @@ import pytest
 from tests.system.network.support.namespaces import NoLab
 from tests.system.torture.support.evening import FAULTS, SCRIPT_FAULTS, WORKLOADS, Evening
 from tests.system.torture.support.evening_bugs import BUGS
+from tests.system.torture.support.rematch_evening import RematchEvening, evening_class
 
 SEEDS_MAX = 4
 
 
 @pytest.fixture
 def play(require, tmp_path):
-    def play(workload, seed, minutes=0, script=Evening, **options):
+    def play(workload, seed, minutes=0, script=None, **options):
+        script = script or evening_class(workload)
         folder = tmp_path / f"seed-{seed}"
         folder.mkdir()
         try:
@@ -54,11 +56,15 @@ class LateReturn(Evening):
         self._recover()
 
 
+class LateReturnAfterLobby(LateReturn, RematchEvening):
+    pass
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("workload", WORKLOADS)
 def test_players_who_have_met_no_current_member_need_the_current_code_only_behind_a_firewall(play, workload):
     """Without one, the newcomer's connection attempts lead them back. Only the workload "script" has firewalls."""
-    report = play(workload, 1, script=LateReturn)
+    report = play(workload, 1, script=LateReturnAfterLobby if workload == "script" else LateReturn)
     assert not report["found"], f"evidence: {report['evidence']}"
     assert ("enter the current code" in report["actions"]) == (workload == "script")
 

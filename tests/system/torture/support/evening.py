@@ -9,10 +9,9 @@ import random
 import signal
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
-from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
@@ -24,9 +23,7 @@ from tests.system.torture.programs.mine import MAX_PLAYERS
 from tests.system.torture.support import evening_checks
 from tests.system.torture.support.checks import Verdict
 from tests.system.torture.support.claims import POISON, false_claims
-from tests.system.torture.support.intermissions import Intermissions, match_of, shows_result
-from tests.system.torture.support.match_checks import Matches, shows_lobby
-from tests.system.torture.support.people import LAPTOP, PHONE, POISON_FILE, Person
+from tests.system.torture.support.people import LAPTOP, PHONE, POISON_FILE, Person, Record
 from tests.system.torture.support.questions import count_questions
 from tests.system.torture.support.records import Notes, read_notes
 
@@ -57,7 +54,6 @@ GIVEN_UP_S = 6.0
 RETRY_S = 2.0
 """How long a player waits before repeating a kick or a choice."""
 SPLITS_EVERY = 4
-SERIES_EVERY = 3
 END_FAULT_AFTER_S = (0.0, 0.5)
 """A request to end the game takes about half of this to be committed."""
 
@@ -91,9 +87,6 @@ class Evening:
         self._fault_s = fault_s
         self._has_long_script_faults = workload == "script" and fault_s >= LASTS_S[-1]
         self._rng = random.Random(f"{workload} {seed}")
-        self._rematches = ["rematch"] if workload == "script" else []
-        """The action that ends a match in the middle of a round, if the workload has one."""
-        self._intermissions = Intermissions(random.Random(f"choices {seed}"), fault_s / LASTS_S[-1], self._note)
         self._lan = Lan(WEB_SERVER + 1)
         self._log = Notes(folder / "faults.jsonl")
         self._names = (f"{name}{number or ''}" for number in itertools.count() for name in NAMES)
@@ -137,13 +130,9 @@ class Evening:
             self._lan.close()
         verdict.count("crashes", [failure for person in self._everyone for failure in person.failures])
         records = [record for person in self._everyone for record in person.records + person.read_server_records()]
-        records.sort(key=itemgetter("at"))
         figures = evening_checks.judge(records, self._round_ends, verdict, self._workload)
         actions = list(read_notes(self._folder / "faults.jsonl"))
         verdict.count("false reason", false_claims(records, actions))
-        if self._rematches:
-            kicked = {each.name for each in self._everyone if each.is_kicked}
-            figures |= Matches(records, self._round_ends).count(kicked)
         return {
             "seed": self._seed,
             "minutes": self._minutes,
@@ -152,10 +141,15 @@ class Evening:
             "by_kind": verdict.counts,
             "actions": dict(self._counts),
             **figures,
+            **self._count_matches(records),
             **count_questions(records, actions),
             "longest_recovery_s": round(self._longest_recovery_s, 1),
             "evidence": str(self._folder),
         }
+
+    def _count_matches(self, records: list[Record]) -> dict[str, Any]:
+        """Return the figures of a game that has more than one match."""
+        return {}
 
     # --- rounds ---
 
@@ -165,22 +159,12 @@ class Evening:
         if self._has_long_script_faults:
             self._hand_over_to_slow_standby()
             self._poison_until_all_give_up()
-        if self._rematches:
-            self._play_series(missed=1 if self._has_long_script_faults else 0)
-        self._play_round([*self._faults, "join", "kick"])
+        self._play_first_round()
         self._depart("leave")
         for number in itertools.count(1):
             if time.monotonic() >= until:
                 break
-            if number % SPLITS_EVERY == 0:
-                self._split()
-                self._play_round(self._rng.choices(self._faults, k=2) + self._some_rematches(1))
-            elif number % SERIES_EVERY == 0 and self._rematches:
-                self._play_series(missed=self._rng.choice([1, 2]))
-                self._replace_in_lobby()
-            else:
-                actions = self._rng.choices([*self._faults, "join", "kick", "return"], k=7)
-                self._play_round(actions + self._some_rematches(2))
+            self._play_random_round(number)
             if len(self._players) > 2 and self._rng.random() < 0.4:
                 self._depart(self._rng.choice(["leave", "close"]))
             elif self._rng.random() < 0.6:
@@ -190,14 +174,21 @@ class Evening:
             self._return()
         self._recover()
 
+    def _play_first_round(self) -> None:
+        self._play_round([*self._faults, "join", "kick"])
+
+    def _play_random_round(self, number: int, extra_actions: Sequence[str] = ()) -> None:
+        if number % SPLITS_EVERY == 0:
+            self._split()
+            actions = self._rng.choices(self._faults, k=2)
+        else:
+            actions = self._rng.choices([*self._faults, "join", "kick", "return"], k=7)
+        self._play_round([*actions, *extra_actions])
+
     def _gather(self) -> None:
         self._join()
         creator = self._players[0]
-        if self._rematches:
-            self._gather_in_lobby(creator)
-        else:
-            self._wait(lambda: creator.screen.get("view") and self._code, "the first match")
-            self._join()
+        self._invite_first_guest(creator)
         if self._has_long_script_faults:
             self._join_slowly()
         else:
@@ -209,23 +200,28 @@ class Evening:
         self._recover()
         self._wait(lambda: all(each.code for each in self._players), "the code on every screen")
 
+    def _invite_first_guest(self, creator: Person) -> None:
+        self._wait(lambda: creator.screen.get("view") and self._code, "the first match")
+        self._join()
+
     def _play_round(self, actions: list[str]) -> None:
         self._rng.shuffle(actions)
         for action in actions:
             self._sleep(self._rng.uniform(*GAP_S) * self._fault_s / LASTS_S[-1])
-            match action:
-                case "join":
-                    self._join()
-                case "return":
-                    self._return()
-                case "rematch":
-                    self._request_rematch()
-                case "kick":
-                    self._kick()
-                case _:
-                    self._inject(action, self._target_of(action), self._rng.choice(LASTS_S))
+            self._act(action)
         self._wait(lambda: not self._outages, "the end of the faults")
         self._recover()
+
+    def _act(self, action: str) -> None:
+        match action:
+            case "join":
+                self._join()
+            case "return":
+                self._return()
+            case "kick":
+                self._kick()
+            case _:
+                self._inject(action, self._target_of(action), self._rng.choice(LASTS_S))
 
     def _split(self) -> None:
         """Let an impatient player continue without Wi-Fi, so that both sides confirm moves."""
@@ -260,7 +256,7 @@ class Evening:
 
         self._wait(is_set, "the cargo")
         since = time.monotonic()
-        self._wait(lambda: _has_played(creator, since), "the cargo's save")
+        self._wait(lambda: has_played(creator, since), "the cargo's save")
 
     def _hand_over_to_slow_standby(self) -> None:
         """Move the host role before anyone can know that the successor is not ready."""
@@ -307,12 +303,12 @@ class Evening:
 
         def has_recovered() -> bool:
             self._help_players()
-            return self._is_one_game() and all(_has_played(each, began) for each in self._players + self._phones)
+            return self._is_one_game() and all(has_played(each, began) for each in self._players + self._phones)
 
         self._wait(has_recovered, "everyone to play one game")
         ended = time.monotonic()
         self._longest_recovery_s = max(self._longest_recovery_s, ended - began)
-        self._wait(lambda: all(_has_played(each, ended) for each in self._players), "the views to catch up")
+        self._wait(lambda: all(has_played(each, ended) for each in self._players), "the views to catch up")
         self._wait(lambda: self._dump_world(ended), "the world")
         self._wait(lambda: not any(each.has_old_client() for each in self._everyone), "old clients to end")
         self._round_ends.append(ended)
@@ -396,97 +392,6 @@ class Evening:
         self._sleep(0.2)
         return False
 
-    # --- matches ---
-
-    def _gather_in_lobby(self, creator: Person) -> None:
-        """Hold the first match back until a second player is waiting too, on a start screen."""
-        self._intermissions.is_gathering = True
-        self._wait(lambda: creator.screen.get("lobby") and self._code, "the first lobby")
-        self._join()
-        guest = self._players[-1]
-        if self._has_long_script_faults:
-            self._wait(lambda: _is_in_lobby(guest), "a guest in the first lobby")
-            self._inject(self._rng.choice(FAULTS), creator, self._rng.choice(LASTS_S))
-        self._wait_with_help(lambda: not self._outages and _is_in_lobby(guest), "everyone in the first lobby")
-        self._intermissions.is_gathering = False
-
-    def _some_rematches(self, most: int) -> list[str]:
-        return self._rematches and self._rematches * self._rng.randint(0, most)
-
-    def _request_rematch(self) -> None:
-        """Ask once, whatever else is going on, so that a fault can lose the request or interrupt the end."""
-        if playing := [each for each in self._players if match_of(each) and each not in self._outages]:
-            person = self._rng.choice(playing)
-            self._note("rematch", person)
-            person.type(f"rematch {match_of(person)}")
-
-    def _play_series(self, missed: int) -> None:
-        """One player lingers at a result while the next match runs, and one quits and misses some matches."""
-        while len(self._players) < 3:
-            if self._away:
-                self._return()
-            else:
-                self._join()
-            self._recover()
-        lingerer, quitter, *_ = self._rng.sample(self._players, len(self._players))
-        self._intermissions.may_quit = False
-        self._intermissions.lingering = {lingerer, quitter}
-        match = self._end_match(self._players)
-        self._wait_with_help(lambda: shows_result(quitter.screen, match), "the result of the player who quits")
-        self._note("choose quit", quitter)
-        quitter.type("choose quit")
-        self._depart("close", quitter)  # a start screen has no "quit" among its choices
-        for remaining in reversed(range(missed + 1)):
-            self._wait_until_playing([each for each in self._players if each is not lingerer])
-            if remaining:
-                self._end_match([each for each in self._players if each is not lingerer])
-        self._intermissions.lingering = set()
-        self._intermissions.may_quit = True
-        while self._away:
-            self._return()
-        self._recover()
-
-    def _replace_in_lobby(self) -> None:
-        self._intermissions.is_gathering = True
-        self._intermissions.may_quit = False
-        self._end_match(self._players, has_fault=False)
-        self._wait_with_help(lambda: all(map(_is_in_lobby, self._players)), "everyone in the lobby")
-        self._kick()
-        self._wait_with_help(lambda: not any(each.is_kicked for each in self._players), "the kick in the lobby")
-        self._join()
-        newcomer = self._players[-1]
-        self._wait_with_help(lambda: _is_in_lobby(newcomer) or match_of(newcomer), "the replacement")
-        self._intermissions.is_gathering = False
-        self._intermissions.may_quit = True
-        self._play_round(self._rng.choices(self._faults, k=1))
-
-    def _end_match(self, playing: list[Person], *, has_fault: bool = True) -> str:
-        """End the running match just before a fault, and return its ID once a player has seen the result."""
-        began = time.monotonic()
-        match = match_of(playing[0])
-
-        def has_ended() -> bool:
-            if any(shows_result(screen, match) for each in playing for screen in each.since(began, "screen")):
-                return not self._outages
-            for person in playing:
-                person.type(f"rematch {match}")
-            self._sleep(0.2)
-            return False
-
-        self._note("rematch", playing[0])
-        playing[0].type(f"rematch {match}")
-        if has_fault:
-            fault = self._rng.choice(self._faults)
-            target = self._target_of(fault)
-            self._sleep(self._rng.uniform(*END_FAULT_AFTER_S))
-            self._inject(fault, target, self._rng.choice(LASTS_S))
-        self._wait_with_help(has_ended, "the result")
-        return match
-
-    def _wait_until_playing(self, people: list[Person]) -> None:
-        began = time.monotonic()
-        self._wait_with_help(lambda: all(_has_played(each, began) for each in people), "the next match")
-
     # --- people ---
 
     def _join(self) -> None:
@@ -568,16 +473,13 @@ class Evening:
     # --- faults ---
 
     def _target_of(self, action: str) -> Person:
-        """Choose a person who has no other fault. That is often the host, or the owner who starts the matches."""
+        """Choose a person who has no other fault. Half of the time, that is the host."""
         people = self._players + self._phones if action in PHONE_FAULTS else self._players
         healthy = self._wait(lambda: [each for each in people if each not in self._outages], "a fault to end")
         hosts = [each for each in healthy if each.screen.get("is_host")]
         prefers_host = self._rng.random() < 0.5
         if hosts and prefers_host:
             return hosts[0]
-        owners = [each for each in healthy if each.screen.get("is_owner")]
-        if self._rematches and owners and self._rng.random() < 0.3:
-            return owners[0]
         return self._rng.choice(healthy)
 
     def _inject(self, fault: str, person: Person, lasts_s: float) -> None:
@@ -642,13 +544,6 @@ class Evening:
 
         return wait_for(check, describe)
 
-    def _wait_with_help(self, condition: Callable[[], Any], what: str) -> None:
-        def check() -> Any:
-            self._help_players()
-            return condition()
-
-        self._wait(check, what)
-
     def _sleep(self, seconds: float) -> None:
         until = time.monotonic() + seconds
         self._wait(lambda: time.monotonic() >= until, "the next fault")
@@ -661,9 +556,6 @@ class Evening:
         for person, outage in list(self._outages.items()):
             if time.monotonic() >= outage.ends_at:
                 self._repair(person)
-        for person in self._intermissions.step(self._players):
-            if person not in self._outages:
-                self._inject("quit", person, self._rng.choice(LASTS_S))
 
     def _note(self, action: str, person: Person) -> None:
         self._counts[action] += 1
@@ -674,15 +566,11 @@ class Evening:
         self._log.add(at=time.monotonic(), clock=clock, action=action, **details)
 
 
-def _has_played(person: Person, since: float) -> bool:
+def has_played(person: Person, since: float) -> bool:
     """Return whether a move that the person has sent since then is confirmed, and the view has moved."""
     sent = {each["entry"] for each in person.since(since, "sent")}
     ticks = {each["view"]["ticks"] for each in person.since(since, "screen") if each["view"]}
     return len(ticks) > 1 and any(each["entry"] in sent for each in person.since(since, "confirmed"))
-
-
-def _is_in_lobby(person: Person) -> bool:
-    return shows_lobby(person.screen)
 
 
 def _was_turned_away(person: Person) -> bool:
