@@ -120,12 +120,13 @@ def next_match_dismisses_the_result() -> None:
 
 
 def seats_close_ranks() -> None:
-    """`host.seats` numbers the players by their index, so a free seat moves everyone behind it."""
+    """`host.seats` numbers the players by their index, and lists the absent ones last."""
     send = ScriptProcess.send
 
     def send_renumbered(self, message):
         if isinstance(message, Players):
-            seats = [(player_id, name, index) for index, (player_id, name, _) in enumerate(message.seats)]
+            ordered = sorted(message.seats, key=lambda each: each[0] not in message.connected)
+            seats = [(player_id, name, index) for index, (player_id, name, _) in enumerate(ordered)]
             message = message._replace(seats=seats)
         send(self, message)
 

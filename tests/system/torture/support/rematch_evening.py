@@ -102,18 +102,21 @@ class RematchEvening(Evening):
             else:
                 self._join()
             self._recover()
-        lingerer, quitter, *_ = self._rng.sample(self._players, len(self._players))
+        lingerer, quitter = self._rng.sample(self._players, 2)
         self._intermissions.may_quit = False
         self._intermissions.lingering = {lingerer, quitter}
+        self._intermissions.is_gathering = True  # a player who restarts during the next match skips the result
         match = self._end_match(self._players)
-        self._wait_with_help(lambda: shows_result(quitter.screen, match), "the result of the player who quits")
+        self._wait_for_result([lingerer, quitter], match)
+        self._intermissions.is_gathering = False
         self._note("choose quit", quitter)
         quitter.type("choose quit")
         self._depart("close", quitter)  # a start screen has no "quit" among its choices
-        for remaining in reversed(range(missed + 1)):
-            self._wait_until_playing([each for each in self._players if each is not lingerer])
-            if remaining:
-                self._end_match([each for each in self._players if each is not lingerer])
+        others = [each for each in self._players if each is not lingerer]
+        self._wait_for_next_match(others, match)
+        self._wait_for_result([lingerer], match)
+        for _ in range(missed):
+            self._wait_for_next_match(others, self._end_match(others))
         self._intermissions.lingering = set()
         self._intermissions.may_quit = True
         while self._away:
@@ -157,9 +160,21 @@ class RematchEvening(Evening):
         self._wait_with_help(has_ended, "the result")
         return match
 
-    def _wait_until_playing(self, people: list[Person]) -> None:
+    def _wait_for_result(self, people: list[Person], match: str) -> None:
         began = time.monotonic()
-        self._wait_with_help(lambda: all(has_played(each, began) for each in people), "the next match")
+
+        def is_reading(person: Person) -> bool:
+            return shows_result(person.screen, match) and person.screen["at"] > began
+
+        self._wait_with_help(lambda: all(map(is_reading, people)), "the result to be on the screen")
+
+    def _wait_for_next_match(self, people: list[Person], ended: str) -> None:
+        began = time.monotonic()
+
+        def is_playing(person: Person) -> bool:
+            return match_of(person) not in (None, ended) and has_played(person, began)
+
+        self._wait_with_help(lambda: all(map(is_playing, people)), "the next match")
 
     def _wait_with_help(self, condition: Callable[[], Any], what: str) -> None:
         def check() -> Any:
