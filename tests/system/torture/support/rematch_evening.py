@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from operator import itemgetter
 from typing import Any
 
+from tests.system.torture.programs.mine import MAX_PLAYERS
 from tests.system.torture.support.evening import (
     END_FAULT_AFTER_S,
     FAULTS,
@@ -124,6 +125,9 @@ class RematchEvening(Evening):
         self._recover()
 
     def _replace_in_lobby(self) -> None:
+        if len(self._players) == MAX_PLAYERS:  # a full lobby would start by itself
+            self._depart("leave")
+            self._recover()
         self._intermissions.is_gathering = True
         self._intermissions.may_quit = False
         self._end_match(self._players, has_fault=False)
