@@ -126,6 +126,8 @@ class Console:
         }
         if state.restart:
             commands["/restart"] = state.restart
+        if state.lobby_text and isinstance(self._game, Hosting):  # the result before this lobby has offered it
+            commands["/quit"] = self._game.close
         if command := (commands | offers).get(word.lower()):
             command()
         elif word.lower() in _SOMETIMES_AVAILABLE:

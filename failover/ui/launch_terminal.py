@@ -83,7 +83,7 @@ class TerminalScreens:
             verb = "opens" if hosting.intermission else "is"
             write(f"The game {verb} in your browser, at {url()}. To quit, press Ctrl+C here.")
         elif isinstance(hosting.intermission, Lobby) and self.is_interactive:
-            write("Until the match starts, you can type /players, /ticket and /kick. Type /help to learn more.")
+            write("Until the match starts, you can type /players, /ticket, /kick and /quit.")
         elif len(hosting.computers) == 1 and not is_tryout():
             state = self._console.model.state(with_players=False)
             if state.code and not state.needs_ticket:  # `/ticket` cannot be typed later
@@ -91,7 +91,6 @@ class TerminalScreens:
 
     def update(self, client: LaunchedClient | None) -> bool:
         is_running = client is not None and client.is_running
-        self._console.set_covered(is_running)
         is_asking = self._console.is_asking
         intermission = self._hosting.intermission
         is_in_lobby = isinstance(intermission, Lobby)
@@ -102,6 +101,7 @@ class TerminalScreens:
                 self._set_reading(False)
             client.permit(Permission.NOTHING if is_asking or is_in_lobby else Permission.RUN)
             self._set_reading(is_asking and not is_running)
+        self._console.set_covered(is_running)  # only now, because starting to read discards earlier input
         if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:

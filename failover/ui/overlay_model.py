@@ -264,6 +264,11 @@ class OverlayModel:
             if text := self._describe(event):
                 self.notify(text)
         self._follow_host(self._game.host_name)  # no event names the host after a resume or a rejoin
+        if isinstance(self._game, ScriptHosting) and self._game.intermission:
+            if self._host_departure:  # `HostChanged` waits for the next match, when this would be old news
+                self.notify(self._host_departure)
+            self._host_departure = ""
+            self._replaced_host_name = ""
         code = self._short_code()
         if code and self._code not in ("", code) and not self._game.is_closed:
             self.notify(describe_new_code(code))

@@ -367,7 +367,8 @@ class OverlayView(Screen):
             card.append_paragraph(self.caption, style.theme.hint, SMALL_SIZE)
         actions = [*self.actions]
         if state.restart is not None and not (state.prompt and state.prompt.find(RESTART)):
-            actions.append(Button(RESTART, "Restart server", partial(self._ask_to_confirm, RESTART)))
+            restart = Button(RESTART, "Restart server", partial(self._ask_to_confirm, RESTART))
+            actions.append(self._guarded(restart))  # it appears where a lobby's Start was
         card.append_buttons(actions)
         invitations = {"code": state.code, "ticket": state.ticket}
         buttons = [

@@ -4,13 +4,16 @@
                                                +--- the next match has started ---^
 
 The log decides which match is running. The result belongs to the player, who keeps it until they choose, even if
-the others start without them. A player who opens the game during a match goes straight in.
+the others start without them. A player who opens the game during a match, or joins the other side of a split,
+goes straight in. One whose match has ended during an outage first learns that.
 """
 
 from dataclasses import dataclass
 
 from failover.hosting.ending import EndFacts, WindDown
 from failover.rooms.own_server import PEOPLE_MAX, RoomState
+
+MISSED = "The others have played on without you. Their latest result: "
 
 
 @dataclass(frozen=True)
@@ -44,6 +47,11 @@ class Matches:
         """The latest match that the player has agreed to play, or None until the game has connected."""
         self._wind_down = WindDown()
 
+    def on_copy_discarded(self) -> None:
+        """Forget the player's match, which belonged to their side of a split. A result stays on the screen."""
+        if not isinstance(self.intermission, Result):
+            self._agreed = None
+
     def may_connect(self, room: RoomState) -> bool:
         """Return whether the client may reach the server that the room names."""
         return self._agreed == room.match and not room.is_gathering
@@ -64,6 +72,9 @@ class Matches:
 
     def advance(self, room: RoomState, me: bytes, max_players: int, facts: EndFacts) -> None:
         """Update `intermission`. The room must be up to date."""
+        if isinstance(self.intermission, Result) and room.match < self.intermission.next_match:
+            self.intermission = None  # the player has given up the copy of a split game that had this result
+            self.on_copy_discarded()
         if self._agreed is None:
             self._agreed = room.match - 1 if room.is_undecided(me) else room.match
         self._agreed = min(self._agreed, room.match)  # the other side of a split may have played fewer matches
@@ -74,7 +85,8 @@ class Matches:
         elif not has_ended and not room.is_undecided(me):
             self.intermission = _describe_lobby(room, me, max_players) if room.is_gathering else None
         elif not isinstance(self.intermission, Result) and not self._wind_down.is_receiving(facts):
-            self.intermission = Result(room.match, room.script.result)
+            absence = MISSED if room.match > self._agreed + 1 else ""
+            self.intermission = Result(room.match, absence + room.script.result)
 
 
 def _describe_lobby(room: RoomState, me: bytes, max_players: int) -> Lobby:

@@ -143,6 +143,8 @@ class Supervisor(OwnServer):
 
     def on_event(self, event: failover.Event) -> None:
         self._role.on_event(event)
+        if isinstance(event, failover.Rejoined) and event.had_play:
+            self.matches.on_copy_discarded()
         self._publish()
         self._on_roster()
 

@@ -55,7 +55,7 @@ class Player:
     seat: int = field(default=-1, compare=False)  # a world from 0.7.0 can hold players without a seat
     """Counts from 0, and stays below `max_players`. The player keeps it while absent, and for every match.
 
-    Only a kick or `Hosting.leave` frees a seat. A newcomer gets the lowest free one.
+    Once a match has started, only a kick or `Hosting.leave` frees a seat. A newcomer gets the lowest free one.
     """
 
 

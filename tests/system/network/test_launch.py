@@ -226,6 +226,20 @@ def test_three_terminals_gather_play_three_matches_and_replace_a_kicked_player(s
     assert "Traceback" not in ada.output + ben.output
 
 
+def test_a_lobby_reports_its_hosts_crash_at_once_and_can_be_quit(start_in_terminal, observer):
+    ada = start_in_terminal("Ada", stays_in_lobby=True)
+    code = ada.expect(r"Code: (\S+)\n")[1]
+    players = {"Ada": ada} | {name: start_in_terminal(name, code, stays_in_lobby=True) for name in NAMES[1:]}
+    pid = observer.wait_for_host().pid
+    (host,) = [name for name, player in players.items() if player.pid == pid]
+    players.pop(host).kill()
+    owner, other = players.values()
+    other.expect(f"{host} disconnected")
+    other.press("/quit\n")
+    assert other.wait(DEADLINE_S) == 0
+    assert "client started" not in owner.output + other.output
+
+
 def test_the_servers_output_goes_to_its_log_while_the_client_has_the_terminal(tmp_path, relaxed_timing):
     keyboard, device = pty.openpty()
     command = sys.executable, write_play(tmp_path, bind="127.0.0.1", max_players=1)

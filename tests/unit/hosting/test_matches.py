@@ -150,6 +150,41 @@ def test_a_result_is_dropped_with_its_copy_of_a_split_game(table):
     assert matches.may_connect(running)
 
 
+def test_joining_a_copy_with_fewer_matches_shows_its_result_and_chooses_nothing(table):
+    matches = Matches()
+    follow(matches, table)
+    table.end_match("Theirs.")
+    theirs = table.room
+    matches.play_again(follow(matches, table), table.room)
+    table.run(commands.PlayAgain(2), BEN)
+    follow(matches, table)
+    table.play_match(BEN, "Mine.")
+    assert follow(matches, table).text == "Mine."
+    table.room = theirs
+    matches.on_copy_discarded()
+    assert follow(matches, table).text == "Theirs."
+    assert not matches.must_report_choice(theirs, BEN)
+
+
+def test_a_player_who_joins_the_other_copy_goes_straight_into_its_match(table):
+    matches = Matches()
+    follow(matches, table)
+    table.end_match()
+    table.run(commands.PlayAgain(2), ADA)
+    table.run(commands.StartServer(2), ADA)
+    matches.on_copy_discarded()
+    assert follow(matches, table) is None
+    assert matches.may_connect(table.room)
+
+
+def test_the_result_of_a_match_that_the_player_has_missed_says_so(table):
+    matches = Matches()
+    follow(matches, table)
+    table.end_match("First.")
+    table.play_match(ADA, "Second.")
+    assert follow(matches, table).text == "The others have played on without you. Their latest result: Second."
+
+
 def test_a_newcomer_to_a_later_lobby_sees_no_result(table):
     table.end_match()
     table.join(CYN)
