@@ -1,9 +1,12 @@
 """The lobby, the seats, the options and the rematches of a game with a server script."""
 
+import time
+
 import pytest
 
 from failover.hosting import saved_games
 from failover.hosting.loopback import bind_pair
+from failover.hosting.player.phases import START_TIMEOUT_S
 from tests.support.waiting import wait_for
 from tests.system.support.inline_script import ATTACH, SERVE, write_script
 from tests.system.support.script_game import ScriptGame, wait_until_hosting, wait_until_safe
@@ -44,6 +47,17 @@ def test_no_server_starts_until_every_seat_is_taken_and_leaving_the_first_lobby_
     dev = game.start("Dev")
     assert dev.ask("table")["seats"] == {"Ada": 0, "Cyn": 1, "Dev": 2}
     assert "HostUnavailable" not in ada.output
+
+
+@pytest.mark.long
+def test_the_time_in_a_lobby_does_not_count_as_a_slow_start(game):
+    ada = game.start("Ada", has_lobby=True)
+    time.sleep(START_TIMEOUT_S + 2)
+    ada.choose("start")
+    assert ada.ask("add first") == ["first"]
+    assert server_count(ada) == 1
+    assert "HostUnavailable" not in ada.output
+    assert "has stopped" not in ada.output
 
 
 def test_the_lobby_and_the_creators_options_outlive_the_creator(game):
