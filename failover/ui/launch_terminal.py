@@ -68,6 +68,8 @@ class TerminalScreens:
         self._console: _SharedConsole
         self.is_interactive = sys.stdin.isatty()
         self.asks_on_interrupt = self.is_interactive
+        self._lobby_match = 0
+        """The match of the latest lobby that has been introduced."""
         if has_program and has_plain_input():
             with suppress(OSError):  # the stream has no descriptor
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
@@ -82,9 +84,7 @@ class TerminalScreens:
         if url:
             verb = "opens" if hosting.intermission else "is"
             write(f"The game {verb} in your browser, at {url()}. To quit, press Ctrl+C here.")
-        elif isinstance(hosting.intermission, Lobby) and self.is_interactive:
-            write("Until the match starts, you can type /players, /ticket, /kick and /quit.")
-        elif len(hosting.computers) == 1 and not is_tryout():
+        elif len(hosting.computers) == 1 and not is_tryout() and not hosting.intermission:
             state = self._console.model.state(with_players=False)
             if state.code and not state.needs_ticket:  # `/ticket` cannot be typed later
                 write(f"If the code fails on this network, try this ticket: {hosting.ticket}")
@@ -102,6 +102,9 @@ class TerminalScreens:
             client.permit(Permission.NOTHING if is_asking or is_in_lobby else Permission.RUN)
             self._set_reading(is_asking and not is_running)
         self._console.set_covered(is_running)  # only now, because starting to read discards earlier input
+        if isinstance(intermission, Lobby) and not is_running and intermission.match != self._lobby_match:
+            self._lobby_match = intermission.match
+            write("Until the match starts, you can type /players, /ticket and /quit. The owner can /kick NAME.")
         if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:

@@ -130,7 +130,7 @@ def _run_program(command: ClientCommand, hosting: ScriptHosting, screens: Screen
             try:
                 hosting.poll(FRAME_S)
                 if hosting.intermission:
-                    client.withdraw_offer()
+                    client.on_intermission()
                 if not screens.update(client):
                     return
             except KeyboardInterrupt:  # the client has received it too; a second one ends the wait

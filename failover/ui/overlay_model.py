@@ -198,7 +198,7 @@ class OverlayModel:
             next_host = "" if crash_warning else game.next_host_name  # no computer may be able to take over
             players = _room_rows(game, next_host) if isinstance(game, Room) else _hosting_rows(game, next_host)
         if lobby is not None:
-            players = tuple(replace(each, is_ready=each.id in lobby.waiting) for each in players)
+            players = tuple(_in_lobby(each, lobby) for each in players)
         has_ended = isinstance(game, Hosting) and game.has_ended
         has_server = not (has_ended or game.is_closed or intermission)
         return OverlayState(
@@ -396,6 +396,12 @@ def _hosting_rows(hosting: Hosting, next_host_name: str) -> tuple[PlayerRow, ...
             row = replace(row, kick=partial(hosting.kick, row.id))
         rows.append(row)
     return tuple(rows)
+
+
+def _in_lobby(row: PlayerRow, lobby: Lobby) -> PlayerRow:
+    if row.id in lobby.undecided:
+        return replace(row, notes=(*row.notes, "At the result"))
+    return replace(row, is_ready=row.is_connected)
 
 
 def _computer_row(computer: Computer, own_id: str, next_host_name: str) -> PlayerRow:

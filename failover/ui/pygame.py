@@ -253,6 +253,7 @@ class LaunchWindow:
 
     def __init__(self, title: str, size: Size, theme: Theme) -> None:
         os.environ.setdefault("SDL_HINT_FORCE_RAISEWINDOW", "1")  # Windows would only flash the taskbar
+        os.environ.setdefault("SDL_MOUSE_FOCUS_CLICKTHROUGH", "1")  # the client usually has the focus
         pygame.display.init()
         if pygame.display.get_driver().lower() in ("dummy", "offscreen", "kmsdrm"):
             pygame.display.quit()

@@ -99,7 +99,8 @@ class Screen:
             card.append_buttons([Button("return ticket", label, partial(self._copy, prompt.ticket, "ticket"))])
         for choice in prompt.choices:
             card.y += GAP / 2
-            card.append_buttons([self._guarded(Button(choice.name, choice.label, choice.choose))])
+            button = Button(choice.name, choice.label, choice.choose, is_main=choice.name in ("again", "start"))
+            card.append_buttons([self._guarded(button)])
             if choice.loss:
                 card.y -= GAP / 2
                 card.append_paragraph(choice.loss, card.style.theme.warning, SMALL_SIZE)

@@ -9,6 +9,8 @@ import threading
 import time
 from contextlib import suppress
 
+from failover.hosting.client.terminal_modes import discard_typing
+
 POLL_S = 0.02
 
 
@@ -29,7 +31,7 @@ class SharedInput:
                 self._is_reading = is_reading
                 self._line = b""
                 if os.isatty(self._descriptor):
-                    _discard_typing(self._descriptor)
+                    discard_typing(self._descriptor)
 
     def readline(self) -> str:
         """Wait for a line, and return it, or "" at the end of the input."""
@@ -105,19 +107,11 @@ if sys.platform == "win32":
                     return key.replace("\r", "\n").encode(encoding, "replace")
         return None
 
-    def _discard_typing(descriptor: int) -> None:
-        ctypes.windll.kernel32.FlushConsoleInputBuffer(wintypes.HANDLE(msvcrt.get_osfhandle(descriptor)))
-
 else:
     import select
-    import termios
 
     def _read_nowait(descriptor: int, encoding: str) -> bytes | None:
         """Return the next byte, b"" at the end, or None if there is none yet."""
         with suppress(OSError):  # the terminal has been closed
             return os.read(descriptor, 1) if select.select([descriptor], [], [], 0)[0] else None
         return b""
-
-    def _discard_typing(descriptor: int) -> None:
-        with suppress(termios.error):
-            termios.tcflush(descriptor, termios.TCIFLUSH)

@@ -28,7 +28,7 @@ from failover.hosting.children.containment import open_contained
 from failover.hosting.children.reaper import Family
 from failover.hosting.client.command import ClientCommand
 from failover.hosting.client.connections import Connections
-from failover.hosting.client.terminal_modes import restoring_terminal
+from failover.hosting.client.terminal_modes import discard_typing, restoring_terminal
 from failover.hosting.restarts import RESTART
 from failover.rooms import Reply
 from failover.util.signals import Signal
@@ -98,6 +98,7 @@ class LaunchedClient:
         self._restart_server = restart_server
         self._late_s = late_s
         self._permission = Permission.NOTHING
+        self._is_new_match = False
 
         # These describe the latest process and its latest server.
         self._tunnel: Tunnel
@@ -120,8 +121,9 @@ class LaunchedClient:
         restart = Choice("restart", RESTART.label, RESTART.loss, 0, self._on_choice)
         self.offer = Prompt(text, (restart, *self._choices()), seconds_left=None, is_urgent=True)
 
-    def withdraw_offer(self) -> None:
+    def on_intermission(self) -> None:
         """Forget why the client has closed, because its match is over."""
+        self._is_new_match = True
         if self.offer is not None:
             self.has_quit = False
             self.offer = None
@@ -135,6 +137,9 @@ class LaunchedClient:
                 await self._changed.wait()
                 continue
             self._on_server(tunnel, self._client_end.contact_count)
+            if self._is_new_match:  # what was typed beside a lobby's window must not become the first moves
+                self._is_new_match = False
+                discard_typing()
             self.is_running = True
             try:
                 status = await self._run_process()

@@ -32,6 +32,11 @@ if sys.platform == "win32":
                 if mode is not None:
                     ctypes.windll.kernel32.SetConsoleMode(_handle_of(descriptor), mode)
 
+    def discard_typing(descriptor: int = 0) -> None:
+        """Discard the input that no program has read."""
+        with suppress(OSError):  # the process has no console
+            ctypes.windll.kernel32.FlushConsoleInputBuffer(_handle_of(descriptor))
+
     def _read_mode(descriptor: int) -> int | None:
         mode = wintypes.DWORD()
         with suppress(OSError):  # the process has no console
@@ -59,6 +64,12 @@ else:
                     termios.tcsetattr(0, termios.TCSANOW, modes)
                     if os.isatty(1):
                         os.write(1, _RESET)
+
+    def discard_typing(descriptor: int = 0) -> None:
+        """Discard the input that no program has read."""
+        with suppress(termios.error):  # the input is not a terminal
+            if not _is_in_background():
+                termios.tcflush(descriptor, termios.TCIFLUSH)
 
     def _is_in_background() -> bool:
         """The modes are then another program's, and changing them would stop this process with SIGTTOU."""

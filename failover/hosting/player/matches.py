@@ -33,8 +33,8 @@ class Lobby:
     """A sentence or two on what the match is waiting for."""
     names: tuple[str, ...]
     """The players who are connected."""
-    waiting: frozenset[str]
-    """The `player_id` of each one who is waiting."""
+    undecided: frozenset[str]
+    """The `player_id` of each one who is still at the result."""
     can_start: bool
 
 
@@ -56,13 +56,17 @@ class Matches:
         """Return whether the client may reach the server that the room names."""
         return self._agreed == room.match and not room.is_gathering
 
+    def has_ended(self, room: RoomState) -> bool:
+        """Return whether the player's match is over, even if its result is still waiting for the last data."""
+        return self._agreed is not None and room.match > self._agreed
+
     def must_report_choice(self, room: RoomState, me: bytes) -> bool:
         """Return whether the log has yet to record that the player wants to play again."""
         return self._agreed == room.match and room.is_undecided(me)
 
     def step(self, step_s: float, room: RoomState) -> None:
         """Advance the wait for the server's last data."""
-        self._wind_down.step(step_s, has_ended=self._agreed is not None and room.match > self._agreed)
+        self._wind_down.step(step_s, has_ended=self.has_ended(room))
 
     def play_again(self, result: Result, room: RoomState) -> None:
         """Agree to the latest match, unless the choice is for an earlier result."""
@@ -78,11 +82,10 @@ class Matches:
         if self._agreed is None:
             self._agreed = room.match - 1 if room.is_undecided(me) else room.match
         self._agreed = min(self._agreed, room.match)  # the other side of a split may have played fewer matches
-        has_ended = room.match > self._agreed
         if room.script is None:
             self._agreed = 1  # the host has yet to open the game, or has 0.7.0
             self.intermission = None
-        elif not has_ended and not room.is_undecided(me):
+        elif not self.has_ended(room) and not room.is_undecided(me):
             self.intermission = _describe_lobby(room, me, max_players) if room.is_gathering else None
         elif not isinstance(self.intermission, Result) and not self._wind_down.is_receiving(facts):
             absence = MISSED if room.match > self._agreed + 1 else ""
@@ -91,7 +94,6 @@ class Matches:
 
 def _describe_lobby(room: RoomState, me: bytes, max_players: int) -> Lobby:
     connected = [each for each in room.people if each.is_connected]
-    waiting = [each for each in connected if not room.is_undecided(each.id)]
     owner = next((each for each in connected if each.is_owner), None)
     can_start = owner is not None and owner.id == me
     if owner is None or can_start:
@@ -104,6 +106,6 @@ def _describe_lobby(room: RoomState, me: bytes, max_players: int) -> Lobby:
         match=room.match,
         text=text,
         names=tuple(each.name for each in connected),
-        waiting=frozenset(room.player_id_of(each.id) for each in waiting),
+        undecided=frozenset(room.player_id_of(each.id) for each in connected if room.is_undecided(each.id)),
         can_start=can_start,
     )

@@ -520,7 +520,8 @@ class Supervisor(OwnServer):
             if tunnel is not None and tunnel is not self._announced and tunnel.peer == host.host:
                 self._announced = tunnel
                 destination = Destination(host, LOOPBACK)
-            explanation = self._waits.explain(host, self.unable)
+            if not self.matches.has_ended(link.room):  # a server that has ended its match answers no probe
+                explanation = self._waits.explain(host, self.unable)
             if explanation.problem is not None or tunnel is not None or self.matches.intermission:
                 self._settle()
         self._role.publish(destination, *explanation)

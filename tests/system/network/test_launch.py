@@ -14,7 +14,7 @@ from importlib.util import find_spec
 import pytest
 
 from tests.support.waiting import DEADLINE_S, wait_for
-from tests.system.support.launched import GAME, PUPPET, write_play
+from tests.system.support.launched import GAME, PUPPET, WITHOUT_TOOLKITS, write_play
 from tests.system.support.program import Program
 from tests.system.ui.support.launched import (
     boards_of,
@@ -238,6 +238,26 @@ def test_a_lobby_reports_its_hosts_crash_at_once_and_can_be_quit(start_in_termin
     other.press("/quit\n")
     assert other.wait(DEADLINE_S) == 0
     assert "client started" not in owner.output + other.output
+
+
+def test_what_is_typed_beside_a_lobbys_window_does_not_reach_the_client(display, tmp_path, relaxed_timing):
+    play = write_play(tmp_path, bind="127.0.0.1")
+    play.write_text(play.read_text().removeprefix(WITHOUT_TOOLKITS))
+    keyboard, device = pty.openpty()
+    within = "sh", "-c", f'exec "$@" < {os.ttyname(device)}', "sh"
+    with ExitStack() as stack:
+        stack.callback(os.close, keyboard)
+        stack.callback(os.close, device)
+        ada = stack.enter_context(ScreensWindow(display, tmp_path / "Ada", play, within=within))
+        ada.enter_name("Ada")
+        ada.click("Host a game")
+        ada.shows("Lobby")
+        os.write(keyboard, b"early\n")
+        ada.start_match()
+        ada.process.expect("client started")
+        os.write(keyboard, b"timely\n")
+        ada.process.expect("client has read timely")
+        assert "early" not in ada.process.output
 
 
 def test_the_servers_output_goes_to_its_log_while_the_client_has_the_terminal(tmp_path, relaxed_timing):

@@ -76,6 +76,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.hosting.children.command.find_command",
         "failover.hosting.client.command",
         "failover.hosting.client.runner",
+        "failover.hosting.client.terminal_modes.discard_typing",
         "failover.hosting.player.handle.ScriptHosting",
         "failover.hosting.player.matches.Lobby",
         "failover.hosting.player.setup.Launch",

@@ -136,6 +136,14 @@ def test_a_player_keeps_the_result_until_choosing_while_the_others_play_on(game)
     assert ada.ask("add late") == ["second", "late"]
 
 
+def test_a_client_that_keeps_its_connection_open_causes_no_warning_before_the_result(game):
+    ada = game.start("Ada")
+    ada.ask("end_match Ada wins.")
+    since = len(ada.output)
+    ada.expect("prompt: Ada wins.")
+    assert "Waiting for the server" not in ada.output[since:]
+
+
 def test_quitting_between_matches_keeps_the_seat_and_a_returner_joins_whatever_is_running(game):
     ada, ben, cyn = players = [game.start(name) for name in ("Ada", "Ben", "Cyn")]
     wait_until_hosting(*players)

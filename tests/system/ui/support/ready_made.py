@@ -41,7 +41,8 @@ class ScreensWindow(Window):
         folder.mkdir(exist_ok=True)
         (folder / "probe").unlink(missing_ok=True)
         environment = display.environment() | {"FAILOVER_ROOMS": str(folder / "rooms")}
-        environment["SDL_MOUSE_FOCUS_CLICKTHROUGH"] = "1"  # or SDL drops a click just after the focus
+        if script.name != "play.py":  # `launch` must set this itself
+            environment["SDL_MOUSE_FOCUS_CLICKTHROUGH"] = "1"  # or SDL drops a click just after the focus
         environment.pop("SDL_VIDEODRIVER", None)
         command = (*within, python, PROBED_SCREENS, folder / "probe", script, *arguments)
         super().__init__(display, Program(*command, env=environment), folder, folder.name)
