@@ -35,6 +35,8 @@ class Pipe:
         self.is_reset = False
         """Whether the other end has closed the connection."""
         self.has_read_all = False
+        self.has_written_all = False
+        """Whether the local socket has all of the other end's data, and its end."""
         self.has_peer_closed_first = False
         self.request_count = 0
         """How often the local program has begun to send: at first, and after each of the other end's answers."""
@@ -55,7 +57,6 @@ class Pipe:
         self._backlog: deque[bytes] = deque()
         self._arrived = Signal()
         self._has_peer_finished = False
-        self._has_written_all = False
         self._uncredited = 0
         """The cost of the data that has arrived, and for which no credit has been sent."""
         self._written = 0
@@ -84,7 +85,7 @@ class Pipe:
             if frame.kind is Kind.RESET:
                 self.is_reset = True
                 self._answered.set()
-                delay_s = 0.0 if self._has_written_all else LAST_WRITES_S
+                delay_s = 0.0 if self.has_written_all else LAST_WRITES_S
                 self.scope.deadline = min(self.scope.deadline, trio.current_time() + delay_s)
 
     async def wait_for_answer(self) -> None:
@@ -184,6 +185,6 @@ class Pipe:
                 else:
                     await self._arrived.wait()
             sock.shutdown(socket.SHUT_WR)
-        self._has_written_all = True
+        self.has_written_all = True
         if self.is_reset:
             self.scope.cancel()

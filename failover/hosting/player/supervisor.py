@@ -204,9 +204,10 @@ class Supervisor(OwnServer):
         has_lost_host = False
         if tunnel is not None and self._silent_s >= SILENT_S:
             has_lost_host = MemberInternals(link.member).latest_leader not in (None, tunnel.peer)
+        expects_data = tunnel is not None and not all(each.has_written_all for each in tunnel.pipes.values())
         facts = self._role.advance_ending(
             has_tunnel=tunnel is not None and not tunnel.is_closed,
-            is_client_reading=tunnel is not None and bool(tunnel.pipes) and not has_lost_host,
+            is_client_reading=expects_data and not has_lost_host,
         )
         shown = self.matches.intermission
         if link.is_entered:

@@ -2,7 +2,9 @@
 
 It has no client, so a test connects to the address that it prints. It also prints each event and each new prompt,
 and reads these commands: `status`, `kick NAME`, `hand_over NAME`, `choose NAME`, `restart`, `leave`,
-`wait SECONDS` and `limit BYTES_PER_S`. The option `has_lobby` gives a new game the lobby of `launch`.
+`wait SECONDS`, `lag SECONDS` and `limit BYTES_PER_S`.
+
+The option `has_lobby` gives a new game the lobby of `launch`.
 """
 
 import json
@@ -55,6 +57,10 @@ def obey(hosting):
             from failover.hosting.player import supervisor, waits  # a released library runs this program too
 
             supervisor.WAIT_S = waits.WAIT_S = float(argument)
+        elif command == "lag":
+            from failover.hosting import ending
+
+            ending.LAGGING_S = float(argument)
         elif command == "limit":
             tunnel.DIRECT_BYTES_PER_S = float(argument)
         elif command == "restart":

@@ -136,9 +136,19 @@ def test_a_player_keeps_the_result_until_choosing_while_the_others_play_on(game)
     assert ada.ask("add late") == ["second", "late"]
 
 
-def test_a_client_that_keeps_its_connection_open_causes_no_warning_before_the_result(game):
+@pytest.mark.parametrize("command", ["end", "end_match"])
+def test_the_result_does_not_wait_for_a_client_to_close_its_connection(game, command):
     ada = game.start("Ada")
-    ada.ask("end_match Ada wins.")
+    ada.type("lag inf")
+    ada.status()
+    ada.ask(f"{command} Ada wins.")
+    ada.wait_for_prompt("^Ada wins.$")
+
+
+def test_a_client_that_does_not_read_causes_no_warning_before_the_result(game):
+    ada = game.start("Ada")
+    ada.connect().send("flood 50000000")
+    ada.connect().ask("end_match Ada wins.")
     since = len(ada.output)
     ada.expect("prompt: Ada wins.")
     assert "Waiting for the server" not in ada.output[since:]
