@@ -87,8 +87,11 @@ def test_each_match_has_a_new_server_and_an_empty_world_with_the_same_seats_and_
         for each in players:
             each.hang_up()
             assert not each.wait_for_prompt(f"^Match {number} is over.$")["is_closed"]
+        read = {each: len(each.output) for each in players}
         for each in players:
             each.choose("again")
+        for each in players:  # `ask` would keep reconnecting meanwhile, which slows the next server under Wine
+            each.expect("HostChanged", read[each])
     assert len(pids) == 4
     for each in players:
         assert "has stopped" not in each.output
