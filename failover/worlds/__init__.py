@@ -105,22 +105,25 @@ To store another type, add a `TypeCodec` as `catalog/__init__.py` describes. To 
 `checks/__init__.py`. For another way of storing a whole world, see `codec.py`.
 """
 
-from failover.worlds.annotated_codec import SharingWarnings
-from failover.worlds.catalog.catalog import is_entry
-from failover.worlds.catalog.libraries import PACKED_DISTRIBUTIONS, describe_packed
-from failover.worlds.catalog.type_codecs import value_codec
-from failover.worlds.checks.observers import new_observer
-from failover.worlds.codec import WorldCodec
-from failover.worlds.environment.clocks import show_clock, using_clock
-from failover.worlds.environment.variable_lock import VARIABLE_LOCK
-from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
-from failover.worlds.graph_codec import new_codec
-from failover.worlds.live_world import LiveWorld
-from failover.worlds.model import Loss, Model, OnDrop, SavedWorld, World
-from failover.worlds.observer import Observer
-from failover.worlds.opaque_codec import NO_WORLD, OpaqueCodec, seal, unseal_untrusted
-from failover.worlds.static.cache import ReaderCaches, StaticCache
-from failover.worlds.working_copy import WorkingCopy, new_working_copy
+from failover.util.lazy_imports import defer_imports as _defer_imports
+
+if not _defer_imports(globals()):
+    from failover.worlds.annotated_codec import SharingWarnings
+    from failover.worlds.catalog.catalog import is_entry
+    from failover.worlds.catalog.libraries import PACKED_DISTRIBUTIONS, describe_packed
+    from failover.worlds.catalog.type_codecs import value_codec
+    from failover.worlds.checks.observers import new_observer
+    from failover.worlds.codec import WorldCodec
+    from failover.worlds.environment.clocks import show_clock, using_clock
+    from failover.worlds.environment.variable_lock import VARIABLE_LOCK
+    from failover.worlds.format import FORMS_MAX, STATE_MAX, Unreadable
+    from failover.worlds.graph_codec import new_codec
+    from failover.worlds.live_world import LiveWorld
+    from failover.worlds.model import Loss, Model, OnDrop, SavedWorld, World
+    from failover.worlds.observer import Observer
+    from failover.worlds.opaque_codec import NO_WORLD, OpaqueCodec, seal, unseal_untrusted
+    from failover.worlds.static.cache import ReaderCaches, StaticCache
+    from failover.worlds.working_copy import WorkingCopy, new_working_copy
 
 __all__ = [
     "FORMS_MAX",
