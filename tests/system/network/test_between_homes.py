@@ -272,6 +272,7 @@ def test_three_windows_survive_the_creator_and_resume_at_new_addresses(
         paste_ticket(window)
         window.shows("Host: ")
     ada.shows("Next host")
+    ada.start_match()
     observer.wait_for_host()
     ada.kill()
     check_digging([ben.process, cyn.process])

@@ -57,6 +57,7 @@ def test_shortcuts_work_in_a_cyrillic_layout(display, set_layout, tmp_path, fron
 def test_another_program_can_paste_what_the_launcher_has_copied(display, tmp_path, hidden_toolkits):
     with ScreensWindow(display, tmp_path / "Ada", launched.GAME / "play.py", *hidden_toolkits) as ada:
         code = ada.host("Ada")
+        ada.start_match()
         wait_for_board(display, "Ada", 0)
         ada.click("Copy code")
         ada.has_shown("The code is on the clipboard")
