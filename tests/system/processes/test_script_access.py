@@ -88,7 +88,10 @@ def test_a_game_that_adopts_a_script_keeps_its_save_but_only_in_a_new_version(ga
 
     ada = game.start("Ada", version=2)
     assert ada.ask("add script") == ["direct", "migrated-from-1", "script"]
-    for name, library in (("Cyn", released), ("Dev", ROOT)):
+    for name, library, refusal in (
+        ("Cyn", released, "NotAdmitted: .*update the game"),
+        ("Dev", ROOT, "WrongVersion: .*Install (the same|that) release"),
+    ):
         with start_direct(library, name=name, code=ada.status()["code"], version=2) as direct:
-            direct.expect("WrongVersion: .*Install (the same|that) release")
+            direct.expect(refusal)
     assert ada.ask("add still")[-1] == "still"
