@@ -32,6 +32,11 @@ with run_script({str(SERVER)!r}, players=2):
 
 
 @pytest.fixture(autouse=True)
+def needs_psutil(require):
+    require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
+
+
+@pytest.fixture(autouse=True)
 def temporary(tmp_path, monkeypatch):
     folder = tmp_path / "temporary"
     folder.mkdir()
