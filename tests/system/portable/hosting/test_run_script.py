@@ -31,7 +31,7 @@ with run_script({str(SERVER)!r}, players=2):
 """
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def needs_psutil(require):
     require(sys.platform != "linux" or os.path.exists("/proc/self"), "on Linux, psutil needs /proc")
 
@@ -99,6 +99,7 @@ def test_a_cut_pauses_both_sides_who_can_split_the_game_and_rejoin():
         assert ask(ben, "status")["id"] == ben.player_id
 
 
+@pytest.mark.usefixtures("needs_psutil")
 def test_a_crash_is_not_reported_through_a_cut():
     with run_script(SERVER, players=2) as game:
         host = game.wait_for_host()
@@ -163,6 +164,7 @@ def test_a_timeout_shows_the_prompts_and_the_traceback(tmp_path):
     assert "--- Ben: Status(prompt='The game is paused: waiting for Ada" in str(caught.value)
 
 
+@pytest.mark.usefixtures("needs_psutil")
 def test_a_failed_assertion_shows_the_output_and_leaves_nothing_behind(temporary):
     before = set(psutil.Process().children(recursive=True))
     with pytest.raises(AssertionError) as caught, run_script(SERVER) as game:
@@ -176,6 +178,7 @@ def test_a_failed_assertion_shows_the_output_and_leaves_nothing_behind(temporary
 
 
 @pytest.mark.parametrize("ending", ["kill", *(["interrupt"] if sys.platform != "win32" else [])])
+@pytest.mark.usefixtures("needs_psutil")
 def test_nothing_outlives_a_test_that_is_ended_from_outside(temporary, ending):
     with Program(sys.executable, "-c", HANGING_TEST) as test:
         test.expect("running")
