@@ -683,7 +683,7 @@ async def open_member[View = object](
         settings = replace(settings, timing=replace(settings.timing, snapshot_replay_s=math.inf))
     # The computers of a group have fixed addresses, so a relay that is set for games must not affect them.
     relays = RelayOptions.parse(relay, transport, surroundings.environ if group is None else {})
-    store = open_storage(storage)
+    store = open_storage(storage, machine)
     try:
         versions = versions_of(machine, surroundings.level)
         is_witness = isinstance(machine, WitnessMachine)

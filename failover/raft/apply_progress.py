@@ -21,6 +21,12 @@ At 10 µs per entry, a batch takes a few milliseconds.
 """
 SNAPSHOT_SPACING = 20
 """Snapshots for `Timing.snapshot_replay_s` are at least this many times their own duration apart."""
+ENTRY_COST = 512
+"""The bytes that each entry adds for `Timing.snapshot_stretch`.
+
+Storing an entry writes at least a disk block of 4 KiB, and storing a snapshot writes each of its bytes twice. With
+this value, snapshots therefore add at most a quarter to what a log of small entries writes.
+"""
 
 
 class ApplyProgress:
@@ -31,6 +37,8 @@ class ApplyProgress:
         self._timing = timing
         self.applied_index = self.handed_out = log.snapshot_index
         self._bytes_since_snapshot = 0
+        self._snapshot_size = 0
+        """The size of the last snapshot that this member took, or 0 if it has taken none since it started."""
         self._replay_s = 0.0
         """How long the entries since the last snapshot took to apply, and would therefore take to replay."""
         self._is_replay_slow = False
@@ -83,7 +91,7 @@ class ApplyProgress:
         return True
 
     def on_snapshot_stored(
-        self, meta: SnapshotMeta | None, now: float, catch_up_indexes: Iterable[LogIndex] = ()
+        self, meta: SnapshotMeta | None, now: float, catch_up_indexes: Iterable[LogIndex] = (), size: int = 0
     ) -> LogIndex | None:
         """Compact the log after a snapshot has been stored. `meta` is None if storing it failed.
 
@@ -100,6 +108,7 @@ class ApplyProgress:
             return None  # the snapshot was not stored, or a newer one from the leader has replaced it
         assert meta.last_index <= self.applied_index
         log.snapshot = meta
+        self._snapshot_size = size
         self._update()
         upto = max(LogIndex(meta.last_index - timing.kept_entries), log.base_index)
         while log.size_between(upto, meta.last_index) > timing.kept_bytes:
@@ -124,5 +133,9 @@ class ApplyProgress:
 
     def _update(self) -> None:
         count, timing = self.applied_index - self._log.snapshot_index, self._timing
-        is_costly = self._is_replay_slow or self._bytes_since_snapshot >= timing.snapshot_bytes
-        self.wants_snapshot = count >= timing.snapshot_entries or (count > 0 and (is_costly or self._is_requested))
+        is_log_smaller = self._bytes_since_snapshot + count * ENTRY_COST < self._snapshot_size
+        stretch = timing.snapshot_stretch if is_log_smaller else 1
+        is_long = count >= stretch * timing.snapshot_entries
+        is_slow = self._is_replay_slow and self._replay_s >= stretch * timing.snapshot_replay_s
+        is_large = self._bytes_since_snapshot >= timing.snapshot_bytes
+        self.wants_snapshot = count > 0 and (is_long or is_slow or is_large or self._is_requested)

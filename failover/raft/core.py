@@ -548,17 +548,18 @@ class Core:
         self._state.promise.unwinding_until = -math.inf
         self._release_resigned_term(now)
 
-    def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float) -> None:
+    def on_snapshot_stored(self, meta: SnapshotMeta | None, now: float, size: int = 0) -> None:
         """Record the result of a `take_snapshot` or `keep_snapshot` effect.
 
         `meta` is None if storing the snapshot failed, in which case the core requests a snapshot again later.
+        `size` is the snapshot's size in bytes, for `Timing.snapshot_stretch`.
         """
         self._check_lease(now)
         self._state.keeping = None
         catch_up_indexes = []
         if meta is not None and self._leader_role is not None:
             catch_up_indexes = self._leader_role.replication.catch_up_indexes(meta.last_index, now)
-        if (upto := self._state.apply_progress.on_snapshot_stored(meta, now, catch_up_indexes)) is not None:
+        if (upto := self._state.apply_progress.on_snapshot_stored(meta, now, catch_up_indexes, size)) is not None:
             self._state.disk_progress.compact_to(upto)
         if meta is not None and self._leader_role is not None:
             self._leader_role.replication.begin_skips(now)

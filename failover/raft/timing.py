@@ -33,7 +33,7 @@ _BOUNDS: Final = {
     ),
     **dict.fromkeys(("stagger_s", "notice_s", "swap_dwell_s", "fitter_dwell_s", "fitter_rest_s"), (0, math.inf)),
     **dict.fromkeys(("batch_bytes", "window_messages", "window_bytes", "uncommitted_bytes"), (1, math.inf)),
-    **dict.fromkeys(("snapshot_entries", "snapshot_bytes"), (1, math.inf)),
+    **dict.fromkeys(("snapshot_entries", "snapshot_bytes", "snapshot_stretch"), (1, math.inf)),
     **dict.fromkeys(("kept_entries", "kept_bytes"), (0, math.inf)),
     "voters_kept": (1, 5),
     "swap_margin": (1, HINT_MAX),
@@ -125,6 +125,12 @@ class Timing:
     This limits the time that a member spends on replaying the log when it joins or restarts. A large state is
     saved less often: the entries must also have taken longer than a snapshot takes, and these snapshots are spaced
     so that they use at most 5 % of the time. Set this field to `math.inf` to count only entries and bytes.
+    """
+    snapshot_stretch: int = 1
+    """The factor by which a large state may exceed `snapshot_entries` and `snapshot_replay_s`.
+
+    Within this factor, a snapshot waits until the log since the previous one is as large as that snapshot, with
+    512 bytes added for each entry. A large state with small changes is then written to disk less often.
     """
     kept_entries: int = 5_000
     """The number of log entries retained after compaction. Must not exceed `snapshot_entries`.

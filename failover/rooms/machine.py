@@ -50,6 +50,8 @@ class RoomMachine:
     version = PROTOCOL_VERSION
     cluster_version_min = PROTOCOL_VERSION
     searches_for_game = True
+    storage_page_size = 512
+    """Most changes are small, and SQLite's log needs two disk blocks for a page of 4 KiB and its header."""
 
     def __init__(self, schema: Schema, on_bug: OnBug = log_bug, *, former_key: bytes = b"") -> None:
         self._former_key = former_key

@@ -17,7 +17,7 @@ from itertools import chain
 from pathlib import Path
 from zlib import crc32
 
-from failover.errors import Closed, StorageCopied, StorageFailed
+from failover.errors import Closed, StorageCopied, StorageFailed, UsageError
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.messages import Entry
 from failover.storage import record_format as records
@@ -25,7 +25,7 @@ from failover.storage.contract import Identity, SnapshotWriter, Stored
 from failover.storage.file_location import location_of, pack_location, unpack_location_untrusted
 from failover.storage.log_range import LogRange
 from failover.storage.machine_id import machine_id
-from failover.storage.sqlite_file import LockedConnection, corrupt, open_exclusive, translate_errors
+from failover.storage.sqlite_file import PAGE_SIZE, LockedConnection, corrupt, open_exclusive, translate_errors
 from failover.storage.sqlite_reader import check_records, find_log_range, load_entries, read_record
 
 CHUNK_SIZE = 256 * 1024
@@ -73,6 +73,9 @@ class SqliteStorage:
         path: The path of the storage file.
         machine: A function that returns this computer's id, which is used to detect copied files. If the function
             returns None, that check is skipped.
+        page_size: The size of a new file's pages, in bytes: a power of two from 512 to 65,536. An existing file
+            keeps its own. With 512, a small commit writes 5 kB to the disk instead of 8.5 kB, but a large one
+            takes about 2.5 times the CPU time.
 
     Raises:
         StorageCopied: The file is a copy of another storage file on this computer.
@@ -81,9 +84,17 @@ class SqliteStorage:
         StorageFailed: The file cannot be created, read or written.
     """
 
-    def __init__(self, path: str | os.PathLike[str], *, machine: Callable[[], bytes | None] = machine_id) -> None:
+    def __init__(
+        self,
+        path: str | os.PathLike[str],
+        *,
+        machine: Callable[[], bytes | None] = machine_id,
+        page_size: int = PAGE_SIZE,
+    ) -> None:
+        if type(page_size) is not int or page_size.bit_count() != 1 or not 512 <= page_size <= 65_536:
+            raise UsageError(f"page_size must be a power of two from 512 to 65536, got {page_size!r}")
         self.path = Path(path)
-        self._open: LockedConnection | None = open_exclusive(self.path)
+        self._open: LockedConnection | None = open_exclusive(self.path, page_size)
         self.file = self.path.absolute()
         """The absolute path of the storage file, which stays valid if the working directory changes."""
         self._file_stat = self.file.stat()

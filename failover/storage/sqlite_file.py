@@ -23,6 +23,14 @@ APPLICATION_ID = 0x464F5652
 FORMAT_VERSION = 1
 """The version of the schema below, stored as SQLite's `user_version`."""
 
+PAGE_SIZE = 4096
+CHECKPOINT_PAGES_MIN = 1000
+CHECKPOINT_SIZE_MIN = 1024 * 1024
+"""SQLite copies the write-ahead log into the main file (a checkpoint) once the log has reached both limits.
+
+No other connection can block a checkpoint, so the write-ahead log stays small.
+"""
+
 QUICK_CHECK_SIZE_MAX = 64 * 1024 * 1024
 """Files up to this size, in bytes, are verified with `PRAGMA quick_check` when they are opened.
 
@@ -56,9 +64,6 @@ _PRAGMAS = (
     # pragmas; see `drive_cache`.
     ("fullfsync", "ON"),
     ("checkpoint_fullfsync", "ON"),
-    # Copy the write-ahead log into the main file (a checkpoint) when it reaches 1000 pages, or 4 MiB. No other
-    # connection can block a checkpoint, so the write-ahead log stays small.
-    ("wal_autocheckpoint", "1000"),
     # If a very large transaction grows the write-ahead log beyond 16 MiB, SQLite shrinks the log back to that size
     # after the next checkpoint.
     ("journal_size_limit", str(16 * 1024 * 1024)),
@@ -138,8 +143,8 @@ class LockedConnection(sqlite3.Connection):
         self.lock.release()
 
 
-def open_exclusive(path: Path) -> LockedConnection:
-    """Open and lock the storage file at `path`, creating it if it does not exist.
+def open_exclusive(path: Path, page_size: int = PAGE_SIZE) -> LockedConnection:
+    """Open and lock the storage file at `path`. If it does not exist, create it with pages of `page_size` bytes.
 
     Raises:
         StorageInUse: the file is already open, in this process or another. The call does not wait.
@@ -148,7 +153,7 @@ def open_exclusive(path: Path) -> LockedConnection:
     """
     with translate_errors(path):
         if not path.exists():
-            _create(path)
+            _create(path, page_size)
         check_is_ours(path)
         # Check for write access here. Otherwise, SQLite would silently open the file read-only, and fail later
         # with a vague "disk I/O error".
@@ -259,6 +264,9 @@ def _lock_and_check(path: Path, connection: sqlite3.Connection) -> None:
     connection.execute("BEGIN IMMEDIATE")
     connection.execute("COMMIT")
     _check_version(path, connection)
+    (page_size,) = connection.execute("PRAGMA page_size").fetchone()
+    checkpoint_pages = max(CHECKPOINT_PAGES_MIN, CHECKPOINT_SIZE_MIN // page_size)
+    connection.execute(f"PRAGMA wal_autocheckpoint = {checkpoint_pages}").fetchall()
     mode = connection.execute("PRAGMA journal_mode").fetchone()[0]
     if mode != "wal":
         raise StorageFailed(
@@ -287,7 +295,7 @@ def _check_version(path: Path, connection: sqlite3.Connection) -> None:
         raise corrupt(path, "the file does not have the expected tables")
 
 
-def _create(path: Path) -> None:
+def _create(path: Path, page_size: int = PAGE_SIZE) -> None:
     """Create an empty storage file atomically: build it under a temporary name, then link it to `path`."""
     for suffix in ("-wal", "-journal"):
         left_over = path.with_name(path.name + suffix)
@@ -301,6 +309,9 @@ def _create(path: Path) -> None:
         # same mode. Windows ignores the mode, and the directory's permissions apply instead.
         os.close(os.open(temporary, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600))
         with closing(_connect(temporary, "mode=rw")) as connection:
+            connection.execute(
+                f"PRAGMA page_size = {page_size:d}"
+            )  # it cannot change once the file is in WAL mode
             _set_pragmas(connection)
             connection.executescript(_SCHEMA)
         try:

@@ -103,8 +103,10 @@ def searches_for_game(machine: object) -> bool:
     return getattr(machine, "searches_for_game", False) is True
 
 
-def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
+def open_storage(storage: Storage | str | os.PathLike[str] | None, machine: object = None) -> Storage:
     """Open the storage, given a file path, a `Storage` object, or None for in-memory storage.
+
+    A new file gets the `storage_page_size` of the state machine, if it has that attribute.
 
     Raises:
         StorageCopied: an earlier start found that the storage is a copy or an old backup.
@@ -113,8 +115,9 @@ def open_storage(storage: Storage | str | os.PathLike[str] | None) -> Storage:
         return MemoryStorage()
     if isinstance(storage, str | os.PathLike):
         from failover.storage.sqlite import SqliteStorage  # noqa: PLC0415
+        from failover.storage.sqlite_file import PAGE_SIZE  # noqa: PLC0415
 
-        storage = SqliteStorage(Path(storage))
+        storage = SqliteStorage(Path(storage), page_size=getattr(machine, "storage_page_size", PAGE_SIZE))
     try:
         refuse_copy(storage.get_note)
     except BaseException:

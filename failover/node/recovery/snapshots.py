@@ -283,10 +283,18 @@ class Snapshots:
 
     async def _collect(self, meta: SnapshotMeta, chunks: Iterator[bytes]) -> None:
         received_before = self.received_count
+        size = 0
+
+        def counted() -> Iterator[bytes]:
+            nonlocal size
+            for chunk in chunks:
+                size += len(chunk)
+                yield chunk
+
         try:
             stored = await self._store(
                 meta,
-                _blocks(chunks, self._loop.clock),
+                _blocks(counted(), self._loop.clock),
                 replaces_log=False,
                 should_abort=lambda: self.received_count > received_before,
             )
@@ -295,7 +303,7 @@ class Snapshots:
         except Exception as error:
             self._failed(error)
             return
-        self._loop.command(lambda core, now: core.on_snapshot_stored(meta if stored else None, now))
+        self._loop.command(lambda core, now: core.on_snapshot_stored(meta if stored else None, now, size))
 
     # --- sending snapshots ---
 

@@ -22,6 +22,8 @@ BLOCKED_MAX_S = 30.0
 """How long the rules may block the host. A migration rarely helps, because the next host runs the same code."""
 LOOP_TIMING: dict[str, Any] = {"snapshot_entries": 300, "kept_entries": 300, "snapshot_replay_s": 0.2}
 """A loop soon logs far more than its state holds, so a returning player is better served by a snapshot."""
+LOOP_SNAPSHOT_STRETCH = 10
+"""With `LOOP_TIMING` alone, a world of 1 MB would be written every 10 to 30 s, however little of it changes."""
 _GATEWAY_OPTIONS = ("guest_bind", "guest_port", "guest_url", "guest_proxy")
 _SESSION_ARGUMENTS = {"machine", "storage", "ticket", "create", "serve", "name"}
 _NETWORK_OPTIONS = {*inspect.signature(failover.open_member).parameters, *_GATEWAY_OPTIONS} - _SESSION_ARGUMENTS
@@ -151,6 +153,7 @@ def room_settings(settings: failover.Settings | None, digest_every: int = DIGEST
 
 def _with_short_log(settings: failover.Settings) -> failover.Settings:
     default = failover.Settings().timing
-    if any(getattr(settings.timing, name) != getattr(default, name) for name in LOOP_TIMING):
+    changes = LOOP_TIMING | {"snapshot_stretch": LOOP_SNAPSHOT_STRETCH}
+    if any(getattr(settings.timing, name) != getattr(default, name) for name in changes):
         return settings
-    return replace(settings, timing=replace(settings.timing, **LOOP_TIMING))
+    return replace(settings, timing=replace(settings.timing, **changes))

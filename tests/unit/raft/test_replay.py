@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from failover.ids import LogIndex
-from failover.raft.apply_progress import SNAPSHOT_SPACING, ApplyProgress
-from failover.raft.log import Log
+from failover.raft.apply_progress import ENTRY_COST, SNAPSHOT_SPACING, ApplyProgress
+from failover.raft.log import Log, total_size
 from failover.raft.membership import Membership
 from failover.raft.messages import Entry, HeartbeatResponse, InstallSnapshot
 from failover.raft.timing import Timing
@@ -125,7 +125,7 @@ def test_a_slow_snapshot_transfer_is_not_overtaken_by_the_log():
 
 
 def snapshot_times(
-    entry_s: float, gap_s: float, durations_s: list[float], timing: Timing = DEFAULT
+    entry_s: float, gap_s: float, durations_s: list[float], timing: Timing = DEFAULT, size: int = 0
 ) -> list[float]:
     """Apply 5,000 entries, `gap_s` apart, and return when the snapshots began. The last duration repeats."""
     log = Log(None, log_of(1))
@@ -133,7 +133,7 @@ def snapshot_times(
     for index in map(LogIndex, range(2, 5002)):
         now = index * gap_s
         if pending is not None and now >= pending[1]:
-            progress.on_snapshot_stored(*pending)
+            progress.on_snapshot_stored(*pending, size=size)
             pending = None
         log.append(entry(index, 1))
         progress.next_entries(index)
@@ -155,6 +155,22 @@ def snapshot_times(
 def test_snapshots_follow_the_replay_time_and_their_own_cost(entry_s, gap_s, snapshot_s, interval_s):
     *_, before, last = snapshot_times(entry_s, gap_s, [snapshot_s])
     assert last - before == pytest.approx(interval_s, rel=0.06)
+
+
+@pytest.mark.parametrize(
+    ("entry_s", "size", "stretch", "entries"),
+    [
+        pytest.param(0.0, 10 * ENTRY_COST, 10, 100, id="small state"),
+        pytest.param(0.0, 500 * (ENTRY_COST + total_size([entry(100, 1)])), 10, 500, id="large state"),
+        pytest.param(0.0, 10**9, 10, 1000, id="limit on entries"),
+        pytest.param(0.001, 10**9, 10, 200, id="limit on replay time"),
+        pytest.param(0.0, 10**9, 1, 100, id="not stretched"),
+    ],
+)
+def test_a_large_state_postpones_its_snapshots_within_the_stretch(entry_s, size, stretch, entries):
+    timing = Timing(snapshot_entries=100, kept_entries=0, snapshot_stretch=stretch)
+    *_, before, last = snapshot_times(entry_s, 1.0, [0.005], timing, size)
+    assert last - before == pytest.approx(entries, rel=0.03)
 
 
 def test_a_pause_during_one_snapshot_does_not_delay_the_next():

@@ -17,7 +17,7 @@ from urllib.parse import unquote, urlsplit
 import psutil
 import pytest
 
-from failover.errors import Closed, StorageCorrupt, StorageFailed, StorageInUse
+from failover.errors import Closed, StorageCorrupt, StorageFailed, StorageInUse, UsageError
 from failover.ids import LogIndex, Term
 from failover.raft.effects import HardState, Write
 from failover.storage import sqlite_file
@@ -449,3 +449,22 @@ def test_a_snapshot_is_abandoned_if_only_a_part_of_a_chunk_was_stored(path, monk
         with pytest.raises(StorageFailed):
             writer.add(bytes(2 * CHUNK_SIZE))
         assert b"".join(storage.read_snapshot()) == b"old"
+
+
+@pytest.mark.parametrize(
+    ("created_with", "opened_with", "checkpoint_pages"), [(4096, 512, 1000), (512, 4096, 2048)]
+)
+def test_an_existing_file_keeps_its_page_size(path, samples, created_with, opened_with, checkpoint_pages):
+    with closing(SqliteStorage(path, page_size=created_with)) as storage:
+        storage.write(samples.append(1, 3))
+    with closing(SqliteStorage(path, page_size=opened_with)) as storage:
+        assert storage.load().entries == samples.entries(1, 3)
+        assert storage._connection().execute("PRAGMA page_size").fetchone() == (created_with,)
+        assert storage._connection().execute("PRAGMA wal_autocheckpoint").fetchone() == (checkpoint_pages,)
+
+
+@pytest.mark.parametrize("page_size", [0, 256, 1000, 2**17, -512, 512.0, "512"])
+def test_an_invalid_page_size_is_refused_before_a_file_is_created(path, page_size):
+    with pytest.raises(UsageError, match="page_size must be a power of two"):
+        SqliteStorage(path, page_size=page_size)
+    assert not path.exists()

@@ -30,6 +30,11 @@ def looked_at(path: Path) -> tuple[object, ...]:
     return found
 
 
+@pytest.fixture(params=[4096, 512])
+def page_size(request):
+    return request.param
+
+
 @pytest.fixture
 def held(tmp_path):
     """Return the expected contents before the first step and after each step."""
@@ -45,7 +50,7 @@ def held(tmp_path):
 # Kills.
 
 
-def live_until_statement(path: Path, number: int, told: int) -> None:
+def live_until_statement(path: Path, number: int, told: int, page_size: int) -> None:
     """Run the steps in a child process, report each finished one to the pipe `told`, and die before statement
     `number`.
     """
@@ -59,7 +64,7 @@ def live_until_statement(path: Path, number: int, told: int) -> None:
         if count == number:
             os.kill(os.getpid(), signal.SIGKILL)
 
-    storage = SqliteStorage(path)
+    storage = SqliteStorage(path, page_size=page_size)
     storage._connection().execute("PRAGMA synchronous = OFF")  # a kill does not lose the operating system's cache
     storage._connection().set_trace_callback(about_to)
     for step in steps():
@@ -68,13 +73,13 @@ def live_until_statement(path: Path, number: int, told: int) -> None:
     os.write(told, b"!")
 
 
-def lives(path: Path, number: int) -> bytes:
+def lives(path: Path, number: int, page_size: int) -> bytes:
     """Run the child and return its output: a dot for each finished step, and "!" if it finished all of them."""
     reads, writes = os.pipe()
     child = os.fork()
     if child == 0:
         with suppress(BaseException):
-            live_until_statement(path, number, writes)
+            live_until_statement(path, number, writes, page_size)
         os._exit(0)
     os.close(writes)
     with os.fdopen(reads, "rb") as pipe:
@@ -86,12 +91,12 @@ def lives(path: Path, number: int) -> bytes:
 @pytest.mark.slow
 @pytest.mark.skipif(sys.platform == "win32", reason="fork and SIGKILL require POSIX")
 @pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # pytest-xdist has a thread
-def test_a_kill_before_any_statement_loses_no_acknowledged_write(tmp_path, held):
+def test_a_kill_before_any_statement_loses_no_acknowledged_write(tmp_path, held, page_size):
     number, told, torn = 0, b"", 0
     while not told.endswith(b"!"):
         number += 1
         path = tmp_path / f"{number}.db"
-        told = lives(path, number)
+        told = lives(path, number, page_size)
         done = told.count(b".")
         found = looked_at(path)
         assert found in held[done : done + 2], f"statement {number}, after {done} steps"
@@ -140,13 +145,13 @@ class Files:
 @pytest.mark.slow
 @pytest.mark.parametrize("checkpoint_every", [1000, 5], ids=["one log", "many checkpoints"])
 @pytest.mark.parametrize("seed", [0, *long(1, 2)])
-def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, seed, checkpoint_every):
+def test_a_power_failure_loses_nothing_that_was_acknowledged(tmp_path, held, seed, checkpoint_every, page_size):
     """A call writes and syncs the write-ahead log before any checkpoint, so only one of the two files can be
     torn.
     """
     dice, path, crashed = random.Random(seed), tmp_path / "live.db", tmp_path / "crashed.db"
     life = steps()
-    storage = SqliteStorage(path)
+    storage = SqliteStorage(path, page_size=page_size)
     storage._connection().execute(f"PRAGMA wal_autocheckpoint = {checkpoint_every}")
     synced, tears, unsynced = Files(path), 0, chunk_steps(life)
     for number, step in enumerate(life, 1):
