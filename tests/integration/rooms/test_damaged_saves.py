@@ -10,6 +10,7 @@ import trio
 from failover import NotAdmitted, StorageCorrupt
 from failover.rooms import MoveRejected, move, saved, saved_rooms
 from failover.rooms.host import referee
+from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol import commands
 from failover.storage.inspection import inspect_storage
 from failover.storage.sqlite import SqliteStorage
@@ -57,7 +58,9 @@ async def match_without_ben(party, game=FullDiary):
 @pytest.mark.parametrize(
     ("damage", "way"), [(overwrite, "code"), (empty, "ticket"), (zero_first_page_of_an_older_release, "continue")]
 )
-async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(party, damage, way):
+async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(party, monkeypatch, damage, way):
+    if damage is zero_first_page_of_an_older_release:
+        monkeypatch.delattr(RoomMachine, "storage_page_size")
     ada, _, save = await match_without_ben(party)
     old_id = inspect_storage(save.path).member
     damage(save.path)
