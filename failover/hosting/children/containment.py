@@ -97,9 +97,12 @@ else:
 
     from failover.hosting.children import reaper
     from failover.hosting.children.command import helper_arguments
+    from failover.node.hosting.watchdog_command import is_packed
 
     _REAPER = 'exec 3<&0 </dev/null; { read -r _ <&3; kill -s KILL 0; } >/dev/null 2>&1 & exec "$@" 3<&-'
     """Leaves a shell in the command's process group, which kills the group when its standard input is closed."""
+    _AFTER_INPUT = 'read -r pid; read -r _; exec "$@" $pid'
+    """Runs a command once the input has ended. A waiting interpreter would cost 13 MB and 60 ms of CPU time."""
 
     async def _start_detached(arguments: Sequence[str], options: Options, cleanup: AsyncExitStack) -> trio.Process:
         process, _ = await _start_with_pipe(["/bin/sh", "-c", _REAPER, "sh", *arguments], options, cleanup)
@@ -109,21 +112,31 @@ else:
     async def _start_in_terminal(
         arguments: Sequence[str], options: Options, cleanup: AsyncExitStack
     ) -> trio.Process:
-        pipe = await cleanup.enter_async_context(AsyncExitStack())
         mark = options["env"][reaper.VARIABLE]
+        session = os.getsid(0)
+        command = [*helper_arguments(reaper), mark, str(session)]
+        if not is_packed():  # a game that is a single file deletes its unpacked files as soon as it dies
+            command = ["/bin/sh", "-c", _AFTER_INPUT, "sh", *command]
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
-        helper, writer = await _start_with_pipe([*helper_arguments(reaper), mark, str(os.getsid(0))], quiet, pipe)
+        helper, writer = await _start_with_pipe(command, quiet, cleanup)
+        cleanup.push_async_callback(_end_helper, helper)
 
         async def stop() -> None:
-            with trio.move_on_after(EXIT_TIMEOUT_S, shield=True):
-                await pipe.aclose()
-                await helper.wait()
+            client_ids = [process.pid] if process.returncode is None else []
+            # psutil raises these errors without /proc.
+            with trio.CancelScope(shield=True), suppress(OSError, IndexError):
+                await trio.to_thread.run_sync(reaper.reap, mark, session, client_ids)
             process.kill()
 
         process = await trio.lowlevel.open_process(arguments, **options)
         cleanup.push_async_callback(stop)
         os.write(writer, f"{process.pid}\n".encode())
         return process
+
+    async def _end_helper(helper: trio.Process) -> None:
+        _kill_group(helper.pid)
+        with trio.move_on_after(EXIT_TIMEOUT_S, shield=True):
+            await helper.wait()
 
     async def _start_with_pipe(
         arguments: Sequence[str], options: Options, cleanup: AsyncExitStack

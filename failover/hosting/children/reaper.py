@@ -1,20 +1,25 @@
-"""Kills a client and its descendants once the launcher closes this script's standard input, or is killed.
+"""Kills a client and its descendants. The launcher calls `reap`, and this script does so if the launcher dies.
 
 The client must stay in the terminal's process group, which may also hold the user's shell. Its descendants are
 therefore recognized by an environment variable, which they keep after their parent has exited. One that has
 started a session of its own is spared, as the browser from `webbrowser` is.
 
-The arguments are the variable's value and the session's ID. The input is the client's process ID.
+The arguments are the variable's value and the session's ID. The client's process ID follows, either as an argument
+or as the input. The script waits for the end of its input.
 """
 
 import itertools
+import math
 import os
 import sys
+from collections.abc import Iterable
 from contextlib import suppress
 
 import psutil
 
 VARIABLE = "_FAILOVER_CLIENT"
+CLIENT_START_S = 10.0
+"""A process that has started this long after the script's process is not the client, but has reused its ID."""
 _numbers = itertools.count()
 
 
@@ -42,13 +47,14 @@ class Family:
 
 if sys.platform != "win32":
 
-    def reap(mark: str, session: int) -> None:
-        """Wait for the end of the input, and then kill the processes."""
+    def reap(mark: str, session: int, client_ids: Iterable[int], started_by: float = math.inf) -> None:
+        """Kill the processes. A client is named, because it can overwrite its environment, as Electron does."""
         stopped: set[psutil.Process] = set()
         clients = set()
-        for line in sys.stdin:
-            with suppress(psutil.Error):  # a program can overwrite its environment, as Electron does
-                clients.add(psutil.Process(int(line)))
+        for pid in client_ids:
+            with suppress(psutil.Error):
+                if (client := psutil.Process(pid)).create_time() < started_by:
+                    clients.add(client)
         while running := _find(mark, session, clients | stopped) - stopped:
             for process in running:
                 with suppress(psutil.Error):
@@ -69,4 +75,5 @@ if sys.platform != "win32":
         return found
 
     if __name__ == "__main__":
-        reap(sys.argv[1], int(sys.argv[2]))
+        words = [*sys.argv[3:], *sys.stdin]
+        reap(sys.argv[1], int(sys.argv[2]), map(int, words), psutil.Process().create_time() + CLIENT_START_S)

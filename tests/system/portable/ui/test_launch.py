@@ -189,6 +189,23 @@ def test_neither_a_client_nor_its_child_outlives_a_killed_launcher(start):
     wait_until_gone([ada.client, child])
 
 
+if sys.platform != "win32":
+
+    @pytest.mark.parametrize("has_died", [False, True])
+    def test_a_client_without_its_environment_is_ended_although_only_a_shell_waits_for_that(start, has_died):
+        ada = start(client=["env", "-i", sys.executable, "-u", *PUPPET])
+        (reaper,) = [each for each in psutil.Process(ada.pid).children() if "reaper" in " ".join(each.cmdline())]
+        assert reaper.cmdline()[0] == "/bin/sh"
+        ada.type("spawn")
+        child = psutil.Process(int(ada.next_line(r"child started (\d+)")[1]))
+        if has_died:
+            psutil.Process(ada.pid).kill()
+        else:
+            connect(ada)
+            ada.type("send exit")
+        wait_until_gone([ada.client, child, reaper])
+
+
 def test_a_child_does_not_outlive_a_client_that_has_exited(start):
     ada = start()
     ada.type("spawn")
