@@ -48,6 +48,7 @@ def own_ports() -> set[int] | None:
 def wait_until_listening(port: int) -> None:
     """Return as soon as the script has bound a port, because a client's first datagram must not be lost."""
     began = time.monotonic()
+    time.sleep(LISTEN_POLL_S)  # a check takes up to 13 ms, and one that precedes `attach`'s return must fail
     while (ports := own_ports()) is not None:
         if port in ports:
             return
@@ -73,10 +74,12 @@ def find_mistakes(port: int) -> Iterator[Mistake]:
 def _scan(port: int) -> Iterator[Mistake]:
     try:
         script = psutil.Process()
-        children = [] if port in (own_ports() or ()) else script.children(recursive=True)
+        addresses = _listening_addresses(script, port)
+        has_port = any(each.port == port for each in addresses) or port in (own_ports() or ())
+        children = [] if has_port else script.children(recursive=True)
     except OSError, psutil.Error:
         return
-    for address in _listening_addresses(script, port):
+    for address in addresses:
         if address.port != port:
             yield Mistake("port", f"listens on port {address.port}, but players can reach only host.address")
         elif not ipaddress.ip_address(address.ip.removeprefix("::ffff:")).is_loopback:
