@@ -41,6 +41,7 @@ from tests.tools.benchmarks import (
     sidecar_load,
     simulator,
     speed,
+    start_up,
 )
 from tests.tools.benchmarks.bench import Bench, Sizes
 from tests.tools.benchmarks.report import Row
@@ -65,6 +66,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "overlay": overlay.overlay,
     "scale": scale.scale,
     "guests": guests.guests,
+    "start-up": start_up.start_up,
     "kill": changes.kills,
     "departures": departures.departures,
     "survivor": departures.survivors,
@@ -98,6 +100,7 @@ COMPARABLE = (
     "confirmed-move",
     "scale",
     "guests",
+    "start-up",
     "departures",
     "survivor",
     "hand-over",
