@@ -16,5 +16,6 @@ dispatcher.py      routes the engine's output to those components
 status.py          builds the report that `Member.status()` returns
 group_members.py   admits and removes the computers of a `Group`
 member_internals.py   the paths and the choice of host, for `failover.hosting`
+warm_up.py         does the deferred imports and compiles the codecs ahead of time
 node.py            starts and stops the member's tasks
 """

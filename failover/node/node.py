@@ -1,6 +1,5 @@
 """Runs a member's background tasks during the application's `async with` block, then shuts them down."""
 
-import importlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, nullcontext
 from functools import partial
@@ -8,9 +7,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from failover.encoding import compiler
 from failover.errors import NotAdmitted, OutcomeUnknown, Superseded, Unreachable
-from failover.messages import WIRE
 from failover.net.sockets import UdpTransport
 from failover.node.bootstrap.rejoin import NOTE_DISCARDED
 from failover.node.components import Components
@@ -20,9 +17,10 @@ from failover.node.hosting.watchdog_runner import run_watchdog
 from failover.node.runtime.frozen_heap import frozen_heap
 from failover.node.runtime.heartbeat_thread import HeartbeatThread, poll_interval_s
 from failover.node.runtime.surroundings import system_clock
+from failover.node.warm_up import warm_up
 from failover.raft.core import Core
 from failover.raft.status import Role
-from failover.state.log_records import ACTIONS, RECORDS, REQUESTED_ACTIONS, RemoveMember
+from failover.state.log_records import RemoveMember
 from failover.util.process_timing import punctual_timers
 from failover.util.trio_tools import ki_protected
 
@@ -55,21 +53,6 @@ Time spent asleep does not count. If no notification arrives, the member assumes
 FIRST_STATE_S = 30.0
 """A joiner gives up if its download of the replicated state makes no progress for this many seconds."""
 FIRST_STATE_POLL_S = 1.0
-
-
-@ki_protected
-async def _warm_up() -> None:
-    """Import a module and compile the message codecs ahead of time, so that they never delay a failover.
-
-    This work runs in the background after startup, to keep startup fast. The import takes a few milliseconds, and
-    compiling each message class takes about one millisecond. The function yields to other tasks between classes.
-    """
-    importlib.import_module("failover.node.status")
-    for codec in (WIRE, RECORDS, ACTIONS, REQUESTED_ACTIONS):
-        for kind, cls in codec.kinds.items():
-            await trio.lowlevel.checkpoint()
-            compiler.encoder_of(cls, kind)
-            compiler.decoder_of(cls)
 
 
 @ki_protected
@@ -119,7 +102,7 @@ class Node:
                     loop.engine.writer.run(note, lambda _: None)
                 # Skip the warm-up in a simulation, where imports take no virtual time.
                 if loop.clock is system_clock:
-                    self._nursery.start_soon(_warm_up)
+                    self._nursery.start_soon(warm_up)
                 yield
             finally:
                 try:

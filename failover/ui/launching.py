@@ -4,7 +4,7 @@ import math
 import os
 import time
 from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
+from contextlib import ExitStack, closing, suppress
 from typing import Any, Protocol
 
 from failover import HostChanged, UsageError
@@ -12,6 +12,7 @@ from failover.hosting import Hosting
 from failover.hosting.children.command import find_command
 from failover.hosting.client.command import ClientCommand, Page, find_client, open_page
 from failover.hosting.client.runner import LaunchedClient, Permission
+from failover.hosting.player.child import EarlyStandby
 from failover.hosting.player.handle import ScriptHosting
 from failover.hosting.player.setup import Launch
 from failover.rooms import is_tryout
@@ -79,19 +80,21 @@ def launch(
     """
     if not isinstance(game, str):
         raise UsageError(f'game must be an ID such as "org.example.checkers", got {game!r:.80}')
-    find_command(server)  # a mistake must not wait until the player has filled in the start screen
+    command = find_command(server)  # a mistake must not wait until the player has filled in the start screen
     found = find_client(client)
     title = title or Launcher(game).title
     screens: Screens = open_window(title, theme) or TerminalScreens(title, has_program=not isinstance(found, Page))
-    plan = Launch(
-        has_lobby=screens.is_interactive and not is_tryout(),
-        shares_terminal=not isinstance(found, Page) and not is_tryout(),
-    )
-    with (
-        suppress(KeyboardInterrupt),
-        closing(screens),
-        screens.start_screen(game, server=server, _launch=plan, **options) as hosting,
-    ):
+    with suppress(KeyboardInterrupt), closing(screens), ExitStack() as stack:
+        version = options.get("version", 1)
+        standby = None
+        if not is_tryout() and isinstance(version, int):  # the start screen rejects any other version
+            standby = stack.enter_context(closing(EarlyStandby(command, version)))
+        plan = Launch(
+            has_lobby=screens.is_interactive and not is_tryout(),
+            shares_terminal=not isinstance(found, Page) and not is_tryout(),
+            standby=standby,
+        )
+        hosting = stack.enter_context(screens.start_screen(game, server=server, _launch=plan, **options))
         assert isinstance(hosting, ScriptHosting)
         if isinstance(found, Page):
             _show_page(found, hosting, screens)

@@ -19,6 +19,8 @@ from failover.ui.transcript import Transcript
 __all__ = ["Overlay", "start_screen"]
 
 SAVED_MAX = 9
+OPENING_POLL_S = 0.01
+"""A game on this computer opens in about 150 ms, to which `POLL_S` would add up to a third."""
 
 
 @overload
@@ -143,7 +145,7 @@ def _ask_for_game(model: StartModel) -> OpenGame | None:
         while (opened := model.poll()) is None and model.progress:
             if model.prompt is not None:
                 return _wait_for_server(model)
-            time.sleep(POLL_S)
+            time.sleep(OPENING_POLL_S)
     except KeyboardInterrupt:
         model.cancel()
         keyboard.on_interrupt()

@@ -15,6 +15,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -30,11 +31,14 @@ PIPE_ENCODING = "utf-8:backslashreplace"
 
 
 @contextmanager
-def open_pipes(is_terminal_taken: Callable[[], bool] | None = None) -> Iterator[dict[str, Any]]:
+def open_pipes(
+    is_terminal_taken: Callable[[], bool] | None = None, is_wanted: Future[bool] | None = None
+) -> Iterator[dict[str, Any]]:
     """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit.
 
     Args:
         is_terminal_taken: If a client may take the terminal, returns whether it has it now.
+        is_wanted: Until this completes, the output waits in the pipes. If the result is False, it is discarded.
     """
     with ExitStack() as stack:
         writers = {}
@@ -44,7 +48,7 @@ def open_pipes(is_terminal_taken: Callable[[], bool] | None = None) -> Iterator[
             if is_shared or not is_inheritable:
                 reader, writers[name] = os.pipe()
                 stack.callback(os.close, writers[name])
-                arguments = [reader, name, is_terminal_taken if is_shared else None]
+                arguments = [reader, name, is_terminal_taken if is_shared else None, is_wanted]
                 threading.Thread(target=_forward, args=arguments, name="failover output", daemon=True).start()
         yield writers
 
@@ -65,9 +69,13 @@ def _is_inheritable(name: str) -> bool:
     return False
 
 
-def _forward(reader: int, name: str, is_terminal_taken: Callable[[], bool] | None) -> None:
+def _forward(
+    reader: int, name: str, is_terminal_taken: Callable[[], bool] | None, is_wanted: Future[bool] | None
+) -> None:
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
     with suppress(OSError), open(reader, "rb", buffering=0) as pipe:
+        if is_wanted is not None and not is_wanted.result():
+            return
         while data := pipe.read(READ_SIZE):
             text = decoder.decode(data)
             if is_terminal_taken is not None and is_terminal_taken():

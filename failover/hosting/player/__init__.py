@@ -4,6 +4,7 @@ Every player keeps a *standby*: a process that has run the script up to `attach`
 the server, as `phases` explains. A client's tunnel leads to the server that the log names, so a connection never
 outlasts its server. Each module imports only those above it:
 
+    child.py        starts the script's process, which can precede the game
     setup.py        the arguments with which the game runs the script
     process.py      one run of the script
     loops.py        decides whether a crashed thread or task was the game loop

@@ -1,20 +1,15 @@
 """One run of the server's script, as the player's process sees it."""
 
 import hmac
-import os
 import socket
-import sys
 from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import NoReturn
 
 import trio
 
-from failover.hosting.children import output
 from failover.hosting.children.command import Command
-from failover.hosting.children.containment import open_contained
-from failover.hosting.loopback import LOOPBACK
+from failover.hosting.player.child import Child, EarlyStandby, open_child
 from failover.hosting.server import messages
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
@@ -24,8 +19,6 @@ SECRET_TIMEOUT_S = 10.0
 ACCEPT_RETRY_S = 0.01
 LAST_MESSAGES_S = 2.0
 """How long the messages of a process that has exited are read, if a descendant keeps its connection open."""
-STARTUP_FOLDER = Path(messages.__file__).with_name("startup")
-BREAKPOINT_HOOK = "failover.hosting.server.reports.skip_breakpoint"
 
 
 @ki_protected
@@ -122,42 +115,29 @@ class ScriptProcess:
             self.kill()
             self._on_failure(failed)
 
-    async def run(self) -> None:
-        """Start the process, and exchange messages with it until it is over."""
+    async def run(self, early: EarlyStandby | None = None) -> None:
+        """Start the process, or adopt a claimed one, and exchange messages with it until it is over."""
+        opening = early.adopt() if early else open_child(self._command, self._setting, self._is_terminal_taken)
         with self._scope:
             try:
-                with socket.create_server((LOOPBACK, 0)) as listener:
-                    status = self.exit_status = await self._run_process(listener)
+                async with opening as child:
+                    status = await self._follow(child)
             except OSError as error:
                 self.fail(messages.Failed(f"cannot be started: {error.strerror or error}"))
                 return
+            self.exit_status = status
             ending = f"was killed by signal {-status}" if status < 0 else f"exited with status {status}"
             self.fail(messages.Failed(ending if self.attached else f"{ending} before it called attach()"))
 
-    async def _run_process(self, listener: socket.socket) -> int:
-        with output.open_pipes(self._is_terminal_taken) as pipes:
-            environment = self._environment(listener.getsockname()[1], has_pipes=bool(pipes))
-            async with open_contained(self._command.arguments, env=environment, **pipes) as process:
-                async with open_unwrapping_nursery() as nursery:
-                    nursery.start_soon(self._accept, listener, nursery)
-                    status = await process.wait()
-                    if self.attached:
-                        with trio.move_on_after(LAST_MESSAGES_S):
-                            await self._disconnected.wait()
-                    nursery.cancel_scope.cancel()
-                return status
-
-    def _environment(self, port: int, *, has_pipes: bool) -> dict[str, str]:
-        search_path = [each for each in sys.path if isinstance(each, str)]
-        environment = os.environ | {
-            messages.VARIABLE: str(self._setting._replace(port=port)),
-            "PYTHONPATH": os.pathsep.join([str(STARTUP_FOLDER), *search_path]),
-            "PYTHONUNBUFFERED": "1",  # the process is killed, so its buffers would be lost
-            "PYTHONBREAKPOINT": os.environ.get("PYTHONBREAKPOINT") or BREAKPOINT_HOOK,
-        }
-        if has_pipes:
-            environment["PYTHONIOENCODING"] = output.PIPE_ENCODING
-        return environment
+    async def _follow(self, child: Child) -> int:
+        async with open_unwrapping_nursery() as nursery:
+            nursery.start_soon(self._accept, child.listener, nursery)
+            status = await child.wait()
+            if self.attached:
+                with trio.move_on_after(LAST_MESSAGES_S):
+                    await self._disconnected.wait()
+            nursery.cancel_scope.cancel()
+        return status
 
     async def _accept(self, listener: socket.socket, nursery: trio.Nursery) -> NoReturn:
         listener.setblocking(False)

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from dataclasses import dataclass
 
 from failover.hosting.children.command import Command
+from failover.hosting.player.child import EarlyStandby
 
 
 @dataclass(frozen=True)
@@ -14,6 +15,7 @@ class Launch:
     """Whether the players of a new game gather before its first match."""
     shares_terminal: bool
     """Whether the client must have the terminal to itself."""
+    standby: EarlyStandby | None = None
 
 
 @dataclass(frozen=True, kw_only=True)

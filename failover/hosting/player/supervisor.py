@@ -274,12 +274,17 @@ class Supervisor(OwnServer):
             self._changed.notify()
 
     def _launch(self) -> None:
-        secret = self._entropy(messages.SECRET_SIZE)
-        setting = messages.Setting(0, secret, self._codec.model.version, self._readiness.printed_failure)
+        early = self.setup.launch.standby if self.setup.launch else None
+        if early is not None and early.claim(self._terminal_check):
+            setting = early.setting
+        else:
+            early = None
+            secret = self._entropy(messages.SECRET_SIZE)
+            setting = messages.Setting(0, secret, self._codec.model.version, self._readiness.printed_failure)
         self._process = ScriptProcess(
             self._command, setting, self._changed, self._on_failure, self._terminal_check
         )
-        self._nursery.start_soon(self._process.run)
+        self._nursery.start_soon(self._process.run, early)
 
     @property
     def _terminal_check(self) -> Callable[[], bool] | None:

@@ -35,8 +35,8 @@ ORDERS = {
     "failover.hosting.server": "messages reports startup packed crashes listeners descendants attachment",
     "failover.hosting.children": "command reaper containment output",
     "failover.hosting.client": "terminal_modes browser command connections runner",
-    "failover.hosting.player": "setup process loops matches server dialer waits phases readiness advice supervisor"
-    " handle",
+    "failover.hosting.player": "child setup process loops matches server dialer waits phases readiness advice"
+    " supervisor handle",
     "failover.ui": "launcher start_model overlay_model transcript shared_input console terminal theme layout"
     " screen start_view overlay_view pygame pyglet_keyboard pyglet launch_terminal launch_window launching"
     " __init__",
