@@ -61,7 +61,7 @@ the constants. A new host first calls `migrate` for an earlier version or `resto
                +------------------ the call or the encoding raises --------------+
 
 2. What is written can be read. Otherwise, one move would end the game at the next host migration. If the writer
-   cannot be sure, as with an adapter or a custom `__hash__`, the host reads the bytes back before it returns them.
+   cannot be sure, as with an adapter or a custom `__hash__`, the host first loads the parts that are in doubt.
 
 3. Bytes are untrusted. Reading them imports nothing, and has limits on size, depth and time. Of the game's code,
    it runs only adapters and the keys' `__hash__` and `__eq__`. Afterward, `rebuild` functions and the setters of
@@ -97,6 +97,7 @@ Each part imports only those above it:
     graph_codec.py       its implementation with them, and new_codec
     opaque_codec.py      holds the worlds of a server script, which has its own codec in another process
     observer.py          the points at which checks attach
+    trials.py            shows that what has been written can be read
     working_copy.py      WorkingCopy
     live_world.py        LiveWorld
     checks/              the observers; nothing above imports them

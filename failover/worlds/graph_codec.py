@@ -44,8 +44,8 @@ log = player_logger()
 
 TRIAL_TIME_SHARE = 0.25
 """The host must load a state in this share of the time limit, so that slower computers can load it too."""
-TRIAL_OBJECTS_MIN = 50_000
-"""A state with this many objects always gets a trial, because it could come close to that limit."""
+_EXACT_CODECS = frozenset(("", "list", "dict", "tuple", "namedtuple", "OrderedDict", "defaultdict", "deque"))
+"""Loading cannot reorder or alter the items of these."""
 
 
 class GraphCodec(WorldCodec):
@@ -179,21 +179,46 @@ class GraphCodec(WorldCodec):
         static: Loaded | None = None,
         cache: StaticCache | None = None,
     ) -> Loaded:
-        """Decode a graph; see `read_untrusted`. The static objects can come from either `static` or `cache`."""
-        finish: Callable[[Loaded], None] = self.finish
+        """Decode a world; see `read_untrusted`. The static objects can come from either `static` or `cache`."""
+        loaded = self.read_part(data, time_share, resolver=resolver, static=static, cache=cache)
+        self._check_root(loaded.state)
+        return loaded
+
+    def read_part(
+        self,
+        data: bytes,
+        time_share: float,
+        *,
+        resolver: Resolver | None = None,
+        static: Loaded | None = None,
+        cache: StaticCache | None = None,
+        rebuilds: bool = True,
+    ) -> Loaded:
+        """Like `read`, for a graph with any root. Without `rebuilds`, the objects remain unfinished."""
+        finish: Callable[[Loaded], None] | None = self.finish if rebuilds else None
         if cache is not None:
             static_data, _ = split_sections_untrusted(data)
             if static_data:
                 load = partial(read_untrusted, self.catalog, static_data, time_share, finish, resolver)
-                static = cache.get(self.catalog, self._advice, (static_data, resolver), load)
-                finish = partial(cache.finish, self._advice, finish)
-        loaded = read_untrusted(self.catalog, data, time_share, finish, resolver, static)
-        self._check_root(loaded.state)
-        return loaded
+                static = cache.get(self.catalog, self._advice, (static_data, resolver, rebuilds), load)
+                finish = finish and partial(cache.finish, self._advice, finish)
+        return read_untrusted(self.catalog, data, time_share, finish, resolver, static)
 
     def read_trial(self, data: bytes, cache: StaticCache | None = None, static: Loaded | None = None) -> Loaded:
         """Decode what this program has just written. Raises Mismatch if a slower computer might be unable to."""
         return self.read(data, TRIAL_TIME_SHARE, static=static, cache=cache)
+
+    def encodes_alike(self, data: bytes) -> bool:
+        """Return whether a world's loaded objects are certain to encode to the same bytes. Raises Mismatch."""
+        if self.variables or self.catalog.statics:
+            return False
+        forms = self._forms_of(SavedWorld(data, self.shape))
+        return all(
+            form.kind.codec_name in _EXACT_CODECS
+            and form.stored == (*form.kind.tuple_fields, *form.names)
+            and not (form.discarded or form.lacking or form.convert or form.kind.rebuilds)
+            for form in forms
+        )
 
     def check_static(self, world: World, written: Written) -> None:
         """Raise Mismatch for a reference out of a static part. A running match only warns, and is slower."""

@@ -8,13 +8,10 @@ from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.codec import WorldCodec
 from failover.worlds.format import Numbering
 from failover.worlds.graph.writer import Written
-from failover.worlds.graph_codec import TRIAL_OBJECTS_MIN, GraphCodec
+from failover.worlds.graph_codec import GraphCodec
 from failover.worlds.model import World
 from failover.worlds.observer import Observer
-from failover.worlds.static.cache import StaticCache
-
-TRIAL_GROWTH = 1.25
-"""A large world gets another trial load only after it has grown by this factor, instead of in every frame."""
+from failover.worlds.trials import Trials
 
 
 class LiveWorld:
@@ -31,13 +28,10 @@ class LiveWorld:
         assert isinstance(codec, GraphCodec) and codec.model.is_live
         self._codec = codec
         self._observer = observer
-        self._trial_cache = StaticCache(samples=True)
+        self._trials = Trials(codec)
         self._numbering = Numbering()
         self._unused_variables: dict[str, Any] = {}
         """Those that an earlier host has stored, and that this program only passes on."""
-        self._loadable_forms: set[bytes] = set()
-        """The kinds of objects that have passed a trial. Nothing else would load them before the next host."""
-        self._trial_size: float = TRIAL_OBJECTS_MIN
         self._latest = b""
         """The encoding of the world that was last captured or restored."""
         self._latest_stored = b""
@@ -52,26 +46,27 @@ class LiveWorld:
             try:
                 if not self._latest:
                     self._codec.check_static(world, written)
-                self._check_loadable(written)
+                self._trials.check(written)
             except Mismatch:
                 self._numbering.static = None  # so that the next save checks the static parts again
                 raise
             self._warn_of_globals(state, written)
             self._latest = self._latest_stored = written.data
-        reload = partial(self._codec.read_trial, written.data, self._trial_cache)
-        self._observer.on_save(world, written, reload)
+        self._observer.on_save(world, written, partial(self._trials.load, written.data))
         return self._latest_stored
 
     def restore(self, data: bytes) -> Any:
         """Return a new state, and assign the stored variables. `data` must have this program's shape."""
         loaded = self._codec.read(data)
+        self._trials.record(loaded)
         world = self._codec.world_of(loaded)
         self._unused_variables = self._codec.variables.adopt(world.variables)
         self._numbering = loaded.numbering
         self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
         self._latest = data
-        with suppress(Mismatch):  # the next save reports this
-            self._latest = self._write(self._world_of(world.state)).data
+        if not self._codec.encodes_alike(data):
+            with suppress(Mismatch):  # the next save reports this
+                self._latest = self._write(self._world_of(world.state)).data
         self._latest_stored = data
         self._observer.on_restore()
         return world.state
@@ -87,14 +82,6 @@ class LiveWorld:
         written = self._codec.write(world, self._numbering)
         self._numbering = written.numbering
         return written
-
-    def _check_loadable(self, written: Written) -> None:
-        forms = written.forms
-        size = len(written.all_objects)
-        if written.is_delicate or size >= self._trial_size or not forms <= self._loadable_forms:
-            self._codec.read_trial(written.data, self._trial_cache)
-            self._loadable_forms.update(forms)
-            self._trial_size = max(self._trial_size, TRIAL_GROWTH * size)
 
     def _warn_of_missing_variables(self, world: World) -> None:
         """In a room, `setup` may create a variable. A server has created them all by its first save."""

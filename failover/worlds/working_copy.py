@@ -14,11 +14,11 @@ from failover.worlds.environment.clocks import warn_of_saved_times
 from failover.worlds.format import Numbering, split_sections_untrusted, values_in_untrusted
 from failover.worlds.graph.reader import Loaded
 from failover.worlds.graph.writer import Written
-from failover.worlds.graph_codec import TRIAL_OBJECTS_MIN, GraphCodec
+from failover.worlds.graph_codec import GraphCodec
 from failover.worlds.model import SavedWorld, World
 from failover.worlds.observer import Observer
-from failover.worlds.static.cache import StaticCache
 from failover.worlds.static.writer import StaticSection
+from failover.worlds.trials import Trials
 
 
 class WorkingCopy(Protocol):
@@ -115,7 +115,7 @@ class _GraphCopy:
         self._ready: _Objects | None = None
         self._discarded: _Objects | None = None
         """The objects of a call that has failed. Only the static ones can still be of use."""
-        self._trial_cache = StaticCache(samples=True)
+        self._trials = Trials(codec)
         self._has_checked_times = False
 
     def create(self, setup: Callable[[], object]) -> bytes:
@@ -154,10 +154,9 @@ class _GraphCopy:
             static = None if has_new_static else self._reusable_static(written.numbering)
             self._continue_with_copy(data, written, static)
             return data, result
-        reload = partial(codec.read_trial, data, self._trial_cache)
-        if data is not saved.data and (written.is_delicate or len(objects) >= TRIAL_OBJECTS_MIN):
-            reload()
-        self._observer.on_call(written, reload)
+        if data is not saved.data:
+            self._trials.check(written)
+        self._observer.on_call(written, partial(self._trials.load, data))
         self._ready = _Objects(data, world, written.numbering)
         return data, result
 
@@ -178,6 +177,7 @@ class _GraphCopy:
         if discarded is not None and discarded.data is saved.data:
             static = self._reusable_static(discarded.numbering)
         loaded = codec.read(saved.data, resolver=codec.resolver_for(saved), static=static)
+        self._trials.record(loaded)
         for section in loaded.sections:
             if section is not static:
                 codec.constants.mark_used(section.objects)
@@ -188,6 +188,7 @@ class _GraphCopy:
 
     def _continue_with_copy(self, data: bytes, written: Written, static: Loaded | None = None) -> None:
         loaded = self._codec.read_trial(data, static=static)
+        self._trials.record(loaded)
         self._observer.on_call(written, lambda: loaded)
         self._ready = _Objects(data, self._codec.world_of(loaded), loaded.numbering)
 

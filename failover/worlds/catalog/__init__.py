@@ -6,6 +6,7 @@
     arrays.py        type codecs for NumPy
     libraries.py     recognizes the objects of pygame, pyglet, pymunk and other libraries
     kinds.py         how the instances of one class are stored
+    keys.py          which keys of dicts and sets are safe to hash
     handles.py       stores loggers and locks
     modules.py       finds the game's modules, listed or not
     catalog.py       the classes and constants that a game has listed

@@ -8,7 +8,7 @@ import sys
 import types
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain, takewhile
+from itertools import takewhile
 from operator import itemgetter
 from typing import Any
 
@@ -19,6 +19,7 @@ from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes
 from failover.worlds.catalog.arrays import numpy_codecs
 from failover.worlds.catalog.foreign import foreign_codecs
+from failover.worlds.catalog.keys import KeyTypes
 from failover.worlds.catalog.kinds import Kind, codec_for
 from failover.worlds.catalog.modules import GameModules, with_submodules
 from failover.worlds.catalog.type_codecs import CONTAINERS, TypeCodec, frozendict_codec, value_codec
@@ -26,7 +27,6 @@ from failover.worlds.declarations import Declaration, RoomClock, Static, Stored,
 from failover.worlds.format import ATOMS, FormName
 
 _STANDARD = (collections.Counter, collections.ChainMap, collections.UserDict, collections.UserList, bool)
-_SIMPLE_TUPLE_MAX = 16
 
 
 def is_entry(value: object) -> bool:
@@ -95,11 +95,8 @@ class Catalog:
         for declared in self.stored:
             self._remove_constants(declared)
 
-        known = {*self.kinds, *map(type, self.named.values())}
-        self._simple_keys = ATOMS | {cls for cls in known if _compares_like(cls, object, enum.Enum, int, str)}
-        self._tuple_keys = {cls for cls in known if issubclass(cls, tuple) and _compares_like(cls, tuple)}
-        self._tuple_keys -= {cls for cls, kind in self.kinds.items() if kind.transients}
-        self._shallow = {cls for cls, codec in self.codecs.items() if codec.is_shallow}
+        self.key_types = KeyTypes(self.kinds, self.named.values())
+        self._shallow = {cls for cls, codec in self.codecs.items() if codec.nests_unsafely}
 
     def new_kind(self, cls: type) -> Kind:
         """Return how a class is stored, or would be if it were listed. Raises Mismatch if it cannot be."""
@@ -144,9 +141,9 @@ class Catalog:
         """Return whether building a container can run the game's code, or needs a check of its nesting."""
         if codec.is_custom and (codec.cls in self.namespaces or not ATOMS.issuperset(map(type, items))):
             return True
-        if codec.is_shallow and codec.cls is not tuple and not self._shallow.isdisjoint(_non_tuples(items)):
+        if codec.nests_unsafely and not self._shallow.isdisjoint(map(type, items)):
             return True
-        return codec.keys is not None and not self._are_simple(items[codec.keys])
+        return codec.keys is not None and not self.key_types.are_simple(items[codec.keys])
 
     def digest(self) -> str:
         """Return a hash that changes with any edit that can keep a stored state from loading."""
@@ -158,17 +155,6 @@ class Catalog:
                 members = sorted(name for name in dir(kind.cls) if not classes.is_dunder(name))
                 described.append((kind.name, kind.declared, kind.tuple_fields, members, kind.codec_name))
         return hashlib.blake2b(ascii(described).encode(), digest_size=8).hexdigest()
-
-    def _are_simple(self, keys: Sequence[Any]) -> bool:
-        others = set(map(type, keys)) - self._simple_keys
-        if not others:
-            return True
-        if not others <= self._tuple_keys:
-            return False
-        tuples = [each for each in keys if type(each) in others]
-        if max(map(tuple.__len__, tuples)) > _SIMPLE_TUPLE_MAX:
-            return False
-        return self._simple_keys.issuperset(map(type, chain.from_iterable(map(tuple.__iter__, tuples))))
 
     def _add(self, entry: object) -> None:
         if isinstance(entry, types.ModuleType):
@@ -338,18 +324,6 @@ def _adapter_codec(entry: TypeAdapter) -> TypeCodec:
 def _flag_codec(cls: type) -> TypeCodec:
     converter = Converter(cls, cls.__name__)
     return value_codec("flag", cls, lambda value: [converter.dump(value)], converter.load)
-
-
-def _compares_like(cls: type, *bases: type) -> bool:
-    """Return whether a class hashes and compares its instances only with the methods of `bases`."""
-    return all(
-        any(classes.class_attribute(cls, name) is vars(base).get(name, base) for base in bases)
-        for name in ("__hash__", "__eq__")
-    )
-
-
-def _non_tuples(items: Sequence[Any]) -> set[type]:
-    return set(map(type, items)) - {tuple}  # Python frees nested tuples safely
 
 
 def common_suffix(module: str, other: str) -> int:

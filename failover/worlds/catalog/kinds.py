@@ -3,7 +3,6 @@
 import enum
 import inspect
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
 from functools import cached_property, lru_cache
 from typing import Any, NamedTuple
 
@@ -49,6 +48,7 @@ class Kind:
         if self.tuple_fields:
             self.codec_name = "namedtuple"
         self._has_only_dict = not self.slots and not self.tuple_fields and self.dict_of is not None
+        self._has_only_fields = not self.slots and self.dict_of is None and not self.transients
         self._is_sprite_group = libraries.is_sprite_group(cls)
         self._is_bare = not self.slots and not self.tuple_fields and self.dict_of is None
         self._plan = lru_cache(_PLANS_KEPT)(self._new_plan)
@@ -70,8 +70,10 @@ class Kind:
         if self.tuple_fields:
             found.update(zip(self.tuple_fields, tuple.__iter__(value), strict=True))
         for name, slot in self.slots.items():
-            with suppress(AttributeError):
+            try:  # noqa: SIM105  # `suppress` would double the time for a save
                 found[name] = slot.__get__(value)
+            except AttributeError:
+                pass
         if self.dict_of is not None:
             found.update(self.dict_of(value))
         return found
@@ -101,6 +103,8 @@ class Kind:
             attributes = value.__dict__
         elif self._is_bare:
             return self._bare_form, ()
+        elif self._has_only_fields and tuple.__len__(value) == len(self.tuple_fields):
+            return self._plan(*self.tuple_fields).form, list(tuple.__iter__(value))
         else:
             attributes = self.attributes(value)
         form, sources = self._plan(*attributes)

@@ -43,6 +43,11 @@ class TypeCodec:
     is_shallow: bool = False
     """Whether nesting must be limited, because Python hashes or frees this type by unchecked recursion."""
 
+    @property
+    def nests_unsafely(self) -> bool:
+        """Whether it takes a check to put one such container in another. Python frees nested tuples safely."""
+        return self.is_shallow and self.cls is not tuple
+
 
 def value_codec(name: str, cls: Any, items: Callable[[Any], Sequence[Any]], make: Callable[..., Any]) -> TypeCodec:
     """Return the codec of a type whose items are all atoms, and which `make(*items)` builds. See `exactly`."""
@@ -99,7 +104,10 @@ def _fill_deque(value: Any, items: Iterable[Any]) -> None:
 def _sorted(members: Iterable[Any]) -> list[Any]:
     """Sort the members of a set, whose own order varies by process, and would make the next delta large."""
     items = list(members)
-    if len(items) < 2 or set(map(type, items)) in ({int}, {str}):
+    kinds = set(map(type, items))
+    if kinds == {tuple} and max(map(len, items)) <= _OUTLINE_WIDTH:  # such as coordinates
+        kinds = set(map(type, chain.from_iterable(items)))
+    if len(items) < 2 or kinds in ({int}, {str}):
         items.sort()
         return items
     size = 0

@@ -8,7 +8,8 @@ Most containers are then built as soon as their items exist, which runs none of 
 In a cycle, no object is innermost, so a container that fails is retried, and the hashes are verified at the end.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any
 
 from failover.worlds.annotated.shapes import DEPTH_MAX, Mismatch
@@ -17,7 +18,7 @@ from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.failures import is_interruption
 from failover.worlds.graph.deadline import Deadline, OutOfTime
 from failover.worlds.graph.forms import Form
-from failover.worlds.graph.nodes import Node, Weight, check_nesting, post_order, too_deep
+from failover.worlds.graph.nodes import Node, Rows, Weight, check_nesting, post_order, too_deep
 
 
 def assign(form: Form, value: Any, values: Sequence[Any]) -> None:
@@ -42,11 +43,11 @@ def unloadable(form: Form, error: BaseException) -> Mismatch:
 
 
 class Assembly:
-    """Completes the nodes of one state.
+    """Completes the nodes of one state. Call its public methods in their order. They raise Mismatch or OutOfTime.
 
     Args:
         objects: The object or the placeholder for each row. The placeholders are replaced.
-        nodes: The incomplete objects, by row.
+        nodes: The incomplete objects, by row. For `build_delicate`, the complete plain ones must be there too.
         contents: The stored values of each row.
     """
 
@@ -55,7 +56,7 @@ class Assembly:
         catalog: Catalog,
         objects: list[Any],
         nodes: dict[int, Node],
-        contents: Sequence[Sequence[Any]],
+        contents: Rows,
         deadline: Deadline,
     ) -> None:
         self._catalog = catalog
@@ -69,26 +70,8 @@ class Assembly:
         """The ready containers that must wait for the others."""
         self._hashed: list[Node] = []
 
-    def run(self, static_weights: Callable[[], dict[int, Weight]]) -> None:
-        """Build everything. Raises Mismatch or OutOfTime."""
-        for node in self._nodes.values():
-            self._prepare(node)
-        self._build_ready()
-        built: list[Node] = []
-        if self._delicate:
-            edges = {row: node.targets.values() for row, node in self._nodes.items()}
-            order = post_order(edges, [row for row, node in self._nodes.items() if not node.is_built])
-            nodes = [self._nodes[row] for row in order if row in edges]
-            check_nesting(nodes, self._contents, static_weights(), self._deadline)
-            while self._delicate:
-                built += self._build_delicate(order)
-        for node in self._nodes.values():
-            if not node.is_built:
-                raise Mismatch(f"holds a {node.form.kind.cls.__name__} that can be built only from itself")
-        self._hashed = [node for node in built if node.form.codec and node.form.codec.keys]
-        self.verify()
-
-    def _prepare(self, node: Node) -> None:
+    def add(self, node: Node) -> None:
+        """Set a node's attributes, and note what it waits for."""
         form = node.form
         if Node in map(type, node.values):
             for at, value in enumerate(node.values):
@@ -100,7 +83,8 @@ class Assembly:
         if not node.is_built and not node.missing:
             self._ready.append(node)
 
-    def _build_ready(self) -> None:
+    def build_simple(self) -> None:
+        """Build each container whose items exist, unless it is delicate."""
         while self._ready:
             node = self._ready.pop()
             items = node.items
@@ -108,10 +92,54 @@ class Assembly:
             assert codec is not None
             if (codec.keys or codec.is_shallow) and self._catalog.is_delicate(codec, items):
                 self._delicate.append(node)
-            else:
-                self._build(node, self._deadline.paced(items) if codec.keys else items)
+                continue
+            self._build(node, self._deadline.paced(items) if codec.keys else items)
+            keys = items[codec.keys] if codec.keys else []
+            has_merged = keys and codec.cls.__len__(self._objects[node.row]) != len(keys)
+            if has_merged and self._catalog.key_types.have_records(keys):
+                self._hashed.append(node)  # `verify` refuses it
 
-    def _build_delicate(self, order: list[int]) -> list[Node]:
+    @property
+    def has_delicate(self) -> bool:
+        """Whether any container is waiting for `build_delicate`."""
+        return bool(self._delicate)
+
+    def build_delicate(self, static_weights: Callable[[Collection[int]], dict[int, Weight]]) -> None:
+        """Build the remaining containers.
+
+        The limits on nesting apply only to what a delicate container reaches. A trial can thus load that alone.
+        """
+        nodes = self._nodes
+        edges = {row: node.targets.values() for row, node in nodes.items()}
+        unbuilt = sorted(row for row, node in nodes.items() if not node.is_built)
+        roots = [row for row in unbuilt if not nodes[row].missing or self._may_be_delicate(nodes[row])]
+        reached = post_order(edges, roots)
+        reached_nodes = [nodes[row] for row in reached if row in nodes]
+        check_nesting(reached_nodes, self._contents, static_weights(reached), self._deadline)
+        order = reached if roots == unbuilt else post_order(edges, unbuilt)
+        while self._delicate:
+            self._hashed += [
+                node for node in self._try_delicate(order) if node.form.codec and node.form.codec.keys
+            ]
+
+    def check_complete(self) -> None:
+        """Refuse the state if an object could not be built, or a container lacks a key."""
+        for node in self._nodes.values():
+            if not node.is_built:
+                raise Mismatch(f"holds a {node.form.kind.cls.__name__} that can be built only from itself")
+        self.verify()
+
+    def _may_be_delicate(self, node: Node) -> bool:
+        """Judge a container that still holds placeholders. As keys, they count as not simple."""
+        codec = node.form.codec
+        assert codec is not None
+        items = node.items
+        if self._catalog.is_delicate(codec, items):
+            return True
+        awaited = [each.form.codec for each in items if type(each) is Node]
+        return codec.nests_unsafely and any(each is not None and each.nests_unsafely for each in awaited)
+
+    def _try_delicate(self, order: list[int]) -> list[Node]:
         """Try each waiting container once, and return those that were built."""
         waiting = {node.row for node in self._delicate}
         self._delicate = []
@@ -127,7 +155,7 @@ class Assembly:
                 continue
             built.append(self._nodes[row])
             waiting.remove(row)
-            self._build_ready()
+            self.build_simple()
             waiting.update(node.row for node in self._delicate)
             self._delicate = []
         if failure is not None and not built:
@@ -202,20 +230,25 @@ class Assembly:
 
     def verify(self) -> None:
         """Refill the sets and dicts whose keys were hashed before they were complete."""
-        stale = [node for node in self._hashed if not self._has_its_keys(node)]
+        stale = self._find_stale()
         if not stale:
             return
         for node in stale:
             if node.form.codec and node.form.codec.fill:
                 self._build_carefully(node)
-        for node in self._hashed:
-            if not self._has_its_keys(node):
-                assert node.form.codec and node.form.codec.keys
-                names = sorted({type(key).__name__ for key in node.items[node.form.codec.keys]})
-                raise Mismatch(
-                    f"holds a {node.form.kind.cls.__name__} of {' and '.join(names)} whose keys have become "
-                    "equal, or whose hashes depend on it; do not change an object while it is a key"
-                )
+        for node in self._find_stale():
+            assert node.form.codec and node.form.codec.keys
+            names = sorted({type(key).__name__ for key in node.items[node.form.codec.keys]})
+            raise Mismatch(
+                f"holds a {node.form.kind.cls.__name__} of {' and '.join(names)} whose keys have become "
+                "equal, or whose hashes depend on it; do not change an object while it is a key"
+            )
+
+    def _find_stale(self) -> list[Node]:
+        if not self._hashed:
+            return []
+        with self._deadline.enforced():  # setting the hook costs more than checking a small container
+            return [node for node in self._hashed if not self._has_its_keys(node)]
 
     def _has_its_keys(self, node: Node) -> bool:
         codec = node.form.codec
@@ -224,5 +257,4 @@ class Assembly:
         keys = node.items[codec.keys]
         if codec.cls.__len__(container) != len(keys):
             return False
-        with self._deadline.enforced():
-            return all(codec.cls.__contains__(container, key) for key in keys)
+        return all(map(partial(codec.cls.__contains__, container), keys))

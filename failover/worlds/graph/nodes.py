@@ -1,7 +1,7 @@
 """The graph of a state that is being loaded, and the limits on how its containers are nested."""
 
 import sys
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import cached_property
 from typing import Any, NamedTuple
 
@@ -16,16 +16,40 @@ CYCLIC_MAX = 2_000
 """The depth of a cycle cannot be measured, so this limits the number of containers that could be part of one."""
 
 
+class Rows:
+    """Locates the rows among a state's values. Indexing returns the stored attributes and items of one."""
+
+    def __init__(self, values: list[Any]) -> None:
+        self._values = values
+        self.forms: list[Form | None] = []
+        """None stands for a constant or a static object."""
+        self.ends = [1]
+        """The position after the root, and after each row."""
+
+    def __getitem__(self, row: int) -> list[Any]:
+        return self.cut(self._values, row)
+
+    def cut[T](self, values: list[T], row: int) -> list[T]:
+        """Return a row's attributes and items from a list that parallels the stored values."""
+        form = self.forms[row]
+        if form is None:
+            return []
+        contents = values[self.ends[row] + 1 : self.ends[row + 1]]
+        if form.codec is not None:
+            del contents[len(form.stored)]  # the number of items
+        return contents
+
+
 class Node:
     """An object under construction that refers to other objects."""
 
     __slots__ = ("depth", "form", "holders", "is_built", "missing", "row", "targets", "values")
     __hash__ = None  # type: ignore[assignment]  # so that a `__hash__` fails if it reaches a placeholder
 
-    def __init__(self, row: int, form: Form, values: list[Any]) -> None:
+    def __init__(self, row: int, form: Form) -> None:
         self.row = row
         self.form = form
-        self.values = values
+        self.values: list[Any] = []
         """The attributes, and then the items."""
         self.targets: dict[int, int] = {}
         """The row of each object among the stored values, by position."""
@@ -86,7 +110,7 @@ class Weight(NamedTuple):
 class RowWeights:
     """Measures the objects of a static section, which the rest of the state can use in its keys."""
 
-    def __init__(self, nodes: dict[int, Node], contents: Sequence[Sequence[Any]]) -> None:
+    def __init__(self, nodes: dict[int, Node], contents: Rows) -> None:
         self._nodes = nodes
         self._contents = contents
 
@@ -97,7 +121,7 @@ class RowWeights:
 
     @cached_property
     def _tables(self) -> tuple[dict[int, int], dict[int, int]]:
-        edges: dict[int, Collection[int]] = dict.fromkeys(range(len(self._contents)), ())
+        edges: dict[int, Collection[int]] = dict.fromkeys(range(len(self._contents.forms)), ())
         frozensets = set()
         for row, node in self._nodes.items():
             codec = node.form.codec
@@ -110,9 +134,7 @@ class RowWeights:
         return hashing, _weights(edges, self._contents, frozensets, {})
 
 
-def check_nesting(
-    nodes: list[Node], contents: Sequence[Sequence[Any]], static: dict[int, Weight], deadline: Deadline
-) -> None:
+def check_nesting(nodes: list[Node], contents: Rows, static: dict[int, Weight], deadline: Deadline) -> None:
     """Raise Mismatch if hashing, comparing or freeing one of these objects could hang or crash the interpreter.
 
     A cycle hides a part of a graph from these measurements. The types that Python hashes are therefore measured
@@ -122,25 +144,31 @@ def check_nesting(
         static: The weight of each row that stands for an object of the static section.
     """
 
+    containers = [(node.row, node.form.codec, node.item_rows()) for node in nodes if node.form.codec]
+
     def edges(is_wanted: Callable[[TypeCodec], bool]) -> Edges:
         deadline.check()
-        return {node.row: node.item_rows() for node in nodes if node.form.codec and is_wanted(node.form.codec)}
+        return {row: item_rows for row, codec, item_rows in containers if is_wanted(codec)}
 
-    _check_depth(edges(lambda codec: codec.is_shallow))
+    shallow = edges(lambda codec: codec.is_shallow)
+    if any(shallow.values()):
+        _check_depth(shallow)
     immutable = edges(lambda codec: codec.make is not None)
     hashing = {row: each.hashing for row, each in static.items()}
     comparing = {row: each.comparing for row, each in static.items()}
-    weights = list(_weights(immutable, contents, (), hashing).values())
+    key_weights = _weights(immutable, contents, (), hashing)
+    weights = list(key_weights.values())
     # Adding one key can compare it with all the others, and comparing two frozensets can take quadratic time.
     # The same goes for frozendicts.
     frozensets = edges(lambda codec: codec.make is not None and codec.keys is not None)
-    key_weights = _weights(immutable, contents, frozensets, comparing)
-    weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes]
+    if frozensets or comparing != hashing:
+        key_weights = _weights(immutable, contents, frozensets, comparing)
+    weights += [sum(key_weights.get(row, 1) for row in node.key_rows()) for node in nodes if node.targets]
     _check_weights(weights)
 
 
 def _check_weights(weights: Iterable[int]) -> None:
-    if max(weights) > WEIGHT_MAX:
+    if max(weights, default=0) > WEIGHT_MAX:
         raise Mismatch(f"holds keys or tuples that expand to more than {WEIGHT_MAX:,} values")
 
 
@@ -159,9 +187,7 @@ def _check_depth(edges: Edges) -> None:
             raise too_deep()
 
 
-def _weights(
-    edges: Edges, contents: Sequence[Sequence[Any]], quadratic: Collection[int], known: dict[int, int]
-) -> dict[int, int]:
+def _weights(edges: Edges, contents: Rows, quadratic: Collection[int], known: dict[int, int]) -> dict[int, int]:
     weights = known.copy()
     for row in post_order(edges, edges):
         if row in known:

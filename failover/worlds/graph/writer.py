@@ -1,8 +1,8 @@
 """Encodes an object graph. The host runs this after every move, so the loops are kept tight."""
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import count, filterfalse, repeat
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import chain, count, filterfalse, repeat
 from operator import length_hint
 from typing import Any, NamedTuple
 
@@ -27,8 +27,10 @@ class Written(NamedTuple):
 
     data: bytes
     numbering: Numbering
-    is_delicate: bool
-    """Whether only a trial can show that the state loads; see `Catalog.is_delicate`."""
+    delicate: dict[int, Sequence[Any]]
+    """The items of each container that only a trial can show to load, by `id`; see `Catalog.is_delicate`."""
+    examples: dict[bytes, Any]
+    """An object for each encoded `FormName`. Constants have none."""
     objects: dict[int, Any]
     """Everything in the state except atoms, by `id`."""
     static: Written | None = None
@@ -42,26 +44,34 @@ class Written(NamedTuple):
     @property
     def forms(self) -> set[bytes]:
         """The encoded `FormName`s of those objects."""
-        return {form for each in (self, self.static) if each for form in each.numbering.codes}
+        return {form for each in self.sections for form in each.numbering.codes}
+
+    @property
+    def sections(self) -> list[Written]:
+        """The sections that were encoded."""
+        return [self] if self.static is None else [self.static, self]
 
 
 def write(
     catalog: Catalog,
-    constants: Constants,
+    constants: Constants | None,
     state: object,
     previous: Numbering,
     *,
     has_variables: bool = False,
     static_rows: dict[int, int] | None = None,
+    known_items: Mapping[int, Sequence[Any]] | None = None,
 ) -> Written:
     """Encode a state, with the codes and numbers that it had before. Raises anything; `Survey` explains why.
 
     TooLarge takes precedence over other errors, because `Survey` is too slow for such a state.
 
     Args:
+        constants: Checks that no constant in the state has changed. Pass None if that has been done.
         static_rows: The row of each object that is already in the static section, by `id`.
+        known_items: The `Written.delicate` of an encoding of the same objects, so that no adapter runs twice.
     """
-    writer = _RowWriter(catalog, constants, previous.codes, static_rows or {})
+    writer = _RowWriter(catalog, constants, previous.codes, static_rows or {}, known_items or {})
     seen: dict[int, Any] = {}  # also keeps an adapter's results alive, so that their ids stay unique
     links: list[int] = []
     values: list[Any] = []
@@ -82,8 +92,12 @@ def write(
     data = encode_tables(tables)
     if writer.error is not None:
         raise writer.error
-    is_delicate = writer.is_delicate or _nests(writer.immutable, DEPTH_MAX - 2)  # it lacks the innermost value
-    return Written(data, Numbering(dict(writer.codes), numbers), is_delicate, seen)
+    delicate = writer.delicate
+    if _nests(writer.immutable, DEPTH_MAX - 2):  # it lacks the innermost value
+        delicate |= {
+            key: catalog.kinds[type(seen[key])].items(seen[key]) for key in writer.immutable.keys() - delicate
+        }
+    return Written(data, Numbering(dict(writer.codes), numbers), delicate, writer.examples, seen)
 
 
 def _append_rows(
@@ -143,83 +157,132 @@ class _Codes(dict[bytes, int]):
 
 class _RowWriter:
     def __init__(
-        self, catalog: Catalog, constants: Constants, previous_codes: dict[bytes, int], static_rows: dict[int, int]
+        self,
+        catalog: Catalog,
+        constants: Constants | None,
+        previous_codes: dict[bytes, int],
+        static_rows: dict[int, int],
+        known_items: Mapping[int, Sequence[Any]],
     ) -> None:
         self._static_rows = static_rows
+        self._known_items = known_items
         self._catalog = catalog
         self._constants = constants
         self.codes = _Codes(previous_codes)
         self._budget = Budget()
         self.error: Exception | None = None
         """Why the first object that could not be stored was skipped."""
-        self.is_delicate = False
+        self.delicate: dict[int, Sequence[Any]] = {}
+        self.examples: dict[bytes, Any] = {}
         self.immutable: dict[int, Iterable[Any]] = {}
         """The items of the tuples and other such values that may hold objects, by `id`."""
+        self._instance_codes: dict[type, tuple[list[str], int]] = {}
+        """The attribute names and the code of each class's latest instance, if it is stored as its `__dict__`."""
+        self._container_codes: dict[type, int] = {}
+        """The codes of `list`, `dict` and `tuple`, unless the game has an adapter for them."""
 
     def rows_of(self, objects: dict[int, Any]) -> list[Any]:
-        """Return the rows of these objects, end to end. They still hold objects in place of links."""
-        catalog = self._catalog
-        kinds = catalog.kinds
-        named = catalog.constants
+        """Return the rows of these objects, end to end. They still hold objects in place of links.
+
+        Most objects are like an earlier one, so the loop writes those by itself, and inspects them all at once.
+        """
+        named = self._catalog.constants
         static_rows = self._static_rows
-        codes = self.codes
+        instance_codes = self._instance_codes
+        container_codes = self._container_codes
         rows: list[Any] = []
-        # Neighbors tend to be alike, so the code of the last plain instance is tried first.
-        last_class: type | None = None
-        last_names: list[str] = []
-        last_code = 0
+        dicts = []
+        tuples = []
         for key, value in objects.items():
+            cls = type(value)
             try:
                 if key in named:
-                    self._constants.check(value)
-                    rows.append(codes[named[key]])
-                    continue
-                if key in static_rows:
-                    rows += codes[STATIC_ROW], static_rows[key]
-                    continue
-                if type(value) is last_class and [*(fields := value.__dict__)] == last_names:
-                    rows.append(last_code)
-                    rows += fields.values()
-                    continue
-                kind = kinds.get(type(value)) or HANDLES[type(value)]
-                form, attributes = kind.split(value)
-                rows.append(codes[form])
-                rows += attributes
-                codec = kind.codec
-                if codec is not None:
-                    if type(value) in _BUILT_IN and len(value) < _SHORT and not codec.is_custom:
-                        items = codec.items(value)
+                    if self._constants is not None:
+                        self._constants.check(value)
+                    rows.append(self.codes[named[key]])
+                elif key in static_rows:
+                    rows += self.codes[STATIC_ROW], static_rows[key]
+                elif cls in container_codes and len(value) < _SHORT:
+                    if cls is tuple:
+                        tuples.append(value)
+                        items = value
+                    elif cls is list:
+                        items = value.copy()  # another thread may change it
                     else:
-                        items = self._budget.take_items(kind, value)
-                    rows.append(len(items))
+                        dicts.append(value)
+                        items = [*chain.from_iterable(value.items())]
+                    rows += container_codes[cls], len(items)
                     rows += items
-                    if codec.make is not None and codec.takes_objects and not ATOMS.issuperset(map(type, items)):
-                        self.immutable[key] = items
-                    elif kind.tuple_fields:
-                        self.immutable[key] = attributes
-                    if (codec.keys or codec.is_shallow) and not self.is_delicate:
-                        self.is_delicate = catalog.is_delicate(codec, items) or _has_many_collisions(codec, items)
-                elif not kind.slots and kind.dict_of and type(attributes) is not list:  # nothing was left out
-                    last_class = kind.cls
-                    last_names = [*value.__dict__]
-                    last_code = codes[form]
+                elif (latest := instance_codes.get(cls)) and [*(fields := value.__dict__)] == latest[0]:
+                    rows.append(latest[1])
+                    rows += fields.values()
+                else:
+                    self._append_row(rows, value)
             except Exception as error:
                 self._skip(error)
+        self._inspect_together(tuples, dicts)
         return rows
+
+    def _append_row(self, rows: list[Any], value: Any) -> None:
+        cls = type(value)
+        kind = self._catalog.kinds.get(cls) or HANDLES[cls]
+        form, attributes = kind.split(value)
+        code = self.codes[form]
+        self.examples[form] = value
+        rows.append(code)
+        rows += attributes
+        codec = kind.codec
+        if codec is None:
+            if not kind.slots and kind.dict_of and type(attributes) is not list:  # nothing was left out
+                self._instance_codes[cls] = [*value.__dict__], code
+            return
+        is_built_in = cls in _BUILT_IN and not codec.is_custom
+        if is_built_in and cls is not set:
+            self._container_codes[cls] = code
+        if id(value) in self._known_items:
+            items = self._known_items[id(value)]
+        elif is_built_in and len(value) < _SHORT:
+            items = codec.items(value)
+        else:
+            items = self._budget.take_items(kind, value)
+        rows.append(len(items))
+        rows += items
+        parts = attributes if kind.tuple_fields else items
+        if codec.make is not None and codec.takes_objects and not ATOMS.issuperset(map(type, parts)):
+            self.immutable[id(value)] = parts
+        if codec.keys or codec.nests_unsafely or codec.is_custom:
+            self._inspect(value, codec, items)
+
+    def _inspect_together(self, tuples: list[tuple[Any, ...]], dicts: list[dict[Any, Any]]) -> None:
+        if not ATOMS.issuperset(map(type, chain.from_iterable(tuples))):
+            self.immutable.update((id(each), each) for each in tuples if not ATOMS.issuperset(map(type, each)))
+        scalars = self._catalog.key_types.scalars
+        if not scalars.issuperset(map(type, chain.from_iterable(dicts))):
+            codec = self._catalog.codecs[dict]
+            for each in dicts:
+                if not scalars.issuperset(map(type, each)):
+                    self._inspect(each, codec, codec.items(each))
+
+    def _inspect(self, value: Any, codec: TypeCodec, items: Sequence[Any]) -> None:
+        if self._catalog.is_delicate(codec, items) or (codec.keys and self._may_clash(items[codec.keys])):
+            self.delicate[id(value)] = items
+
+    def _may_clash(self, keys: Sequence[Any]) -> bool:
+        """Return whether simple keys could take quadratic time to insert, or have been changed into equal ones."""
+        have_records = self._catalog.key_types.have_records(keys)
+        if len(keys) <= _COLLISIONS_MAX and not have_records:
+            return False
+        hashes = list(map(hash, keys))
+        collisions = len(keys) - len(set(hashes))
+        if not have_records or not collisions or collisions > _COLLISIONS_MAX:
+            return collisions > _COLLISIONS_MAX
+        return len(set(keys)) < len(keys)
 
     def _skip(self, error: Exception) -> None:
         if isinstance(error, TooLarge):
             raise error
         if self.error is None:
             self.error = error
-
-
-def _has_many_collisions(codec: TypeCodec, items: Sequence[Any]) -> bool:
-    """Return whether filling a set or a dict could take quadratic time, and so exceed the limit for loading."""
-    if codec.keys is None or len(items) <= _COLLISIONS_MAX:
-        return False
-    keys = items[codec.keys]
-    return len(keys) - len(set(map(hash, keys))) > _COLLISIONS_MAX
 
 
 def _check_tuples(immutable: dict[int, Iterable[Any]], objects: dict[int, Any]) -> None:

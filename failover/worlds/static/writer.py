@@ -86,7 +86,7 @@ class StaticWriter:
         # The advice walks the whole state, so it waits until that is known to fit.
         if isinstance(section, StaticSection) and self._rate.record_change() and self._advice is not None:
             self._advice.warn_of_changes(root, section.watch.first_changed())
-        return written._replace(static=static, is_delicate=written.is_delicate or static.is_delicate)
+        return written._replace(static=static)
 
     def _write_rest(
         self, root: object, previous: Numbering, section: StaticSection, has_variables: bool

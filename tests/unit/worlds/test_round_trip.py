@@ -1,13 +1,9 @@
 """Any graph of supported objects comes back with the same values, types, order and identities."""
 
 import sys
-from collections import OrderedDict, defaultdict, deque
-from contextlib import suppress
-from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, settings
-from hypothesis import strategies as st
 
 from failover.rooms.game import RoomRandom
 from failover.worlds.annotated.shapes import Mismatch
@@ -17,6 +13,7 @@ from tests.support.paths import RELEASED_DATA
 from tests.support.tiers import examples
 from tests.unit.rooms.support import zoo
 from tests.unit.rooms.support.driver import EPOCH
+from tests.unit.rooms.support.graph_strategies import graphs
 from tests.unit.rooms.support.graphs import (
     CATALOG,
     CONSTANTS,
@@ -27,52 +24,10 @@ from tests.unit.rooms.support.graphs import (
     reloaded,
 )
 
-ATOMS = st.none() | st.booleans() | st.integers() | st.floats(allow_nan=False) | st.text() | st.binary()
-MUTABLE = (list, dict, set, deque, OrderedDict, defaultdict, SimpleNamespace)
-MUTABLE += (zoo.Plain, zoo.Derived, zoo.Slotted, zoo.Mixed, zoo.Hand, zoo.Registry)
-FROM_TWO = (
-    lambda *pair: pair,
-    lambda *pair: frozenset(pair),
-    lambda name, _: zoo.Named(name),
-    zoo.Frozen,
-    zoo.Pair,
-)
-PICK = st.integers(0, 60)
-
-
-def build(atoms, steps, edges):
-    """Return a list of objects. Each step adds one, and each edge then stores one in another."""
-    pool = [*atoms, *CONSTANTS[:4]]
-    for make, first, second in steps:
-        with suppress(TypeError):  # an unhashable member
-            pool.append(make() if make in MUTABLE else make(pool[~first % len(pool)], pool[~second % len(pool)]))
-    for *picks, name in edges:
-        holder, key, value = (pool[~each % len(pool)] for each in picks)
-        with suppress(TypeError):
-            if isinstance(holder, dict):
-                holder[key] = value
-            elif isinstance(holder, set):
-                holder.add(key)
-            elif isinstance(holder, list | deque):
-                holder.insert(0, value)
-        if type(holder) in (*MUTABLE, zoo.Named) and holder is not zoo.EMPTY:
-            with suppress(AttributeError):
-                setattr(holder, name, value)
-    return pool
-
 
 @settings(max_examples=examples(300))
-@given(
-    st.lists(ATOMS, max_size=3),
-    st.lists(
-        st.tuples(st.sampled_from(MUTABLE + 3 * FROM_TWO + (set, dict)), PICK, PICK), min_size=5, max_size=20
-    ),
-    st.lists(st.tuples(PICK, PICK, PICK, st.sampled_from("abcd")), min_size=15, max_size=60),
-    st.randoms(),
-)
-def test_any_graph_comes_back_the_same(atoms, steps, edges, random):
-    graph = build(atoms, steps, edges)
-    random.shuffle(graph)
+@given(graphs())
+def test_any_graph_comes_back_the_same(graph):
     assert_same_graph(graph, reloaded(graph))
 
 

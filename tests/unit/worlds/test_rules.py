@@ -144,7 +144,8 @@ def test_a_key_is_found_even_if_its_hash_uses_a_rebuilt_attribute(model):
 
 def test_a_state_whose_keys_collide_is_committed_only_if_it_loads_in_time(model, monkeypatch):
     host = Driver(game_of(model))
-    monkeypatch.setattr("failover.worlds.graph_codec.TRIAL_TIME_SHARE", 0)
+    assert host.move("run", code="world.keys = set()") is None  # the first object of a class always gets a trial
+    monkeypatch.setattr("failover.worlds.trials.TRIAL_TIME_SHARE", 0)
     assert host.move("run", code="world.keys = set(range(2000))") is None
     assert "takes more than" in host.move("run", code="world.keys = {n * (2**61 - 1) for n in range(2000)}")
 

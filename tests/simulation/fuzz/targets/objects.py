@@ -30,6 +30,10 @@ def samples() -> list[list[object]]:
     named = zoo.Named((1, "a"))
     named.others = {named: frozenset([named]), zoo.Frozen(1, plain): {plain}}
     own = [named, zoo.Pair(plain, 1), zoo.Hand([1]), zoo.Registry(a=1), zoo.Box([plain]), zoo.Mixed(), plain.act]
+    cell = zoo.Frozen(1, zoo.Suit.HEARTS)
+    edge = zoo.Frozen(cell, zoo.Frozen(2, 3))
+    boards = [{cell: [1], edge: {"a": 1, "b": (2, 3)}}, {(cell, 1), (1, 2), (1, 3)}, frozenset([cell, edge])]
+    own += [*boards, zoo.Pair(1, 2), {"units": [{"x": 1.5, "bag": ["rope"]}, {1, 2}]}]
     return [[plain, plain, each, each] for each in (*own, own, CONSTANTS, *foreign_values(), *generators())]
 
 

@@ -26,10 +26,8 @@ from failover.worlds.graph.reader import read_untrusted
 from failover.worlds.graph.writer import write
 from tests.unit.rooms.support import zoo
 
-CATALOG = Catalog(
-    [zoo, zoo.listed, zoo.Plain.act, adapter(zoo.Box, dump=lambda box: box.contents, load=zoo.Box)],
-    type_codecs=TYPE_CODECS,
-)
+ENTRIES = [zoo, zoo.listed, zoo.Plain.act, adapter(zoo.Box, dump=lambda box: box.contents, load=zoo.Box)]
+CATALOG = Catalog(ENTRIES, type_codecs=TYPE_CODECS)
 CONSTANTS = (zoo.NOTHING, zoo.EMPTY, zoo.Suit.SPADES, zoo.Wall.NORTH | zoo.Wall.SOUTH, zoo.Plain, zoo.listed, list)
 
 
