@@ -151,7 +151,7 @@ class Hosting:
         return self._keeper.load(period.saves)
 
     def save(self, world: object, epoch: Epoch) -> Reply[None]:
-        """Capture the world, and replicate its changes in the background. This suits every frame.
+        """Capture the world, and replicate its changes in the background. Call it after each move.
 
         The reply completes once this save or a newer one is committed, so that every later host loads it. If this
         server stops being the host first, the reply fails, and `StopHost` follows. The error is `NotHost` if the
@@ -183,6 +183,16 @@ class Hosting:
             if period is not None:
                 period.cannot_save = False
             return reply
+
+    def save_if_due(self, world: object, epoch: Epoch) -> None:
+        """Like `save` about ten times a second; otherwise, return at once. A game loop calls it in every frame.
+
+        It confirms nothing, and a skipped change is saved only by a later call. Use it only in a loop that never
+        stops ticking, and call `save` before `end`, `resign` or `close`.
+        """
+        period = self._period
+        if period is None or period.epoch != epoch or self._keeper.claim_frame(period.saves):
+            self.save(world, epoch)
 
     def end(self, text: str, epoch: Epoch) -> Reply[None]:
         """End the game for good, after the saves so far.

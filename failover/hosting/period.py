@@ -13,7 +13,7 @@ from typing import NoReturn
 import trio
 
 from failover import MemberId, NotHost, OutcomeUnknown
-from failover.hosting.save_queue import SaveQueue
+from failover.hosting.save_queue import FRAME_WAIT_S, SaveQueue
 from failover.node.member_internals import HostInternals
 from failover.node.recovery.pauses.stall_watch import STALLED_S, Delivery
 from failover.rooms import Reply
@@ -108,6 +108,13 @@ class Period:
                 self._accepts_end = False
             if self._end is not None and self.is_ending:
                 self._end[1].set_exception(OutcomeUnknown(END_UNCONFIRMED))
+
+    async def wait_for_frame(self) -> None:
+        """Let a game loop save what it has skipped, so that a handover loses none of it."""
+        self.saves.request_frame()
+        with trio.move_on_after(FRAME_WAIT_S):
+            while self.saves.is_frame_requested:
+                await self._changed.wait()
 
     async def flush(self) -> None:
         """Wait until every save has its reply."""

@@ -170,8 +170,9 @@ class HostRole:
         """See `OwnServer`."""
         if self.link.status_of(successor.id).ability is Ability.UNRESPONSIVE:
             raise InvalidMove(f"{successor.name}'s game is not responding, and cannot host.")
-        if self.period is not None:
-            await self.period.flush_earlier()
+        if period := self.period:
+            await period.wait_for_frame()
+            await period.flush_earlier()
 
     async def finish(self) -> None:
         """See `OwnServer`."""

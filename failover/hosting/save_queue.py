@@ -2,6 +2,8 @@
 
 One save is in flight at a time, and each newer one replaces the one that waits behind it, so a slow link or disk
 builds no backlog. The queue's owner calls `take` at `due_at`, commits the save, and calls `confirm`.
+
+A game loop can instead ask `claim_frame` whether to capture its world at all, so that no save is ever replaced.
 """
 
 import math
@@ -19,6 +21,8 @@ from failover.util.worker import Worker
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
+FRAME_WAIT_S = 0.25
+"""How long a handover waits for the frame that follows `request_frame`. The loop may have stopped."""
 NO_EFFECT = "this server is no longer the host, so the save had no effect"
 UNCONFIRMED = "this server stopped being the host during the save; the next host may or may not have loaded it"
 
@@ -54,6 +58,7 @@ class SaveQueue:
         """The latest world, confirmed or not."""
         self.has_saved = False
         self.has_failed = False
+        self.is_frame_requested = False
         self.stop_reason = ""
         """Why saves are refused, or "" while they are accepted."""
         self.callbacks = callbacks
@@ -67,6 +72,9 @@ class SaveQueue:
         """By `Save.number`. There are several only if the owner has called `take` early."""
         self._number = 0
         self._paced_until = -math.inf
+        self._next_frame_at = -math.inf
+        self._has_skipped_frame = False
+        """Whether the server's world may be newer than `world`."""
 
     @property
     def is_pending(self) -> bool:
@@ -92,6 +100,20 @@ class SaveQueue:
             return math.inf
         return -math.inf if waiting.is_awaited or self.stop_reason else self._paced_until
 
+    def claim_frame(self, now: float) -> bool:
+        """Return whether a save would be sent at once. If so, the caller must capture the world and `add` it."""
+        with self._lock:
+            is_due = self.is_frame_requested or (now >= self._next_frame_at and not self.is_pending)
+            if is_due:
+                self._next_frame_at = now + INTERVAL_S
+            self._has_skipped_frame = True  # until `add`, because the capture can fail
+            return is_due
+
+    def request_frame(self) -> None:
+        """Make the next frame due if one was skipped. `add` resets `is_frame_requested`, and calls `on_due`."""
+        with self._lock:
+            self.is_frame_requested = self._has_skipped_frame
+
     def add(self, world: bytes) -> Reply[None]:
         """Replace the waiting save. A world that has not changed is not sent again."""
         with self._lock:
@@ -100,6 +122,10 @@ class SaveQueue:
             self._replace(world)
             reply = self._new_reply()
             waiting = self._waiting
+            was_requested = self.is_frame_requested
+            self.is_frame_requested = self._has_skipped_frame = False
+        if was_requested:
+            self._on_due()
         if waiting is not None and not waiting.is_scheduled:
             self._on_due()
             waiting.is_scheduled = True  # only now, so that the next save makes up for an interrupted one

@@ -41,7 +41,7 @@ SCRIPT_CAPTURE_ATTEMPTS = 3
 """Few scripts have a lock, so another thread can spoil one attempt, and a failure would end the server."""
 SLOW_CAPTURE_S = 0.015
 SLOW_CAPTURES_MAX = 100
-"""This many slow saves in a row cause a warning, if they take most of the program's time."""
+"""This many slow saves in a row cause a warning, if each takes longer than the frame before it."""
 
 
 class Keeper:
@@ -76,8 +76,11 @@ class Keeper:
         self._clock = clock
         self._loaded: SaveQueue | None = None
         """The queue of the latest server that has called `load`."""
-        self._captured_at = -math.inf
+        self._called_at = -math.inf
+        """When the latest save ended, even if it was skipped."""
         self._slow_captures = 0
+        self._is_paced = False
+        """Whether the program uses `save_if_due`."""
 
     def load(self, saves: SaveQueue, fit: Callable[[bytes], bytes | None] = lambda world: world) -> Any:
         """See `Hosting.load`. `fit` converts an earlier server's world, unless the room has already done so."""
@@ -112,6 +115,15 @@ class Keeper:
             data = self._capture(world)
             self._warn_if_slow(began, world, len(data))
             return saves.add(data)
+
+    def claim_frame(self, saves: SaveQueue) -> bool:
+        """Return whether `save_if_due` must save. It needs no lock, because a stale time only delays a warning."""
+        self._is_paced = True
+        now = self._clock()
+        if saves.claim_frame(now):
+            return True
+        self._called_at = now
+        return False
 
     def seal(self, data: bytes) -> bytes:
         """Return a captured world in the form that a process without the game's classes can hold."""
@@ -181,9 +193,9 @@ class Keeper:
         return self._live.capture(world)
 
     def _warn_if_slow(self, began: float, world: object, size: int) -> None:
-        idle_s = began - self._captured_at
-        self._captured_at = self._clock()
-        took_s = self._captured_at - began
+        idle_s = began - self._called_at
+        self._called_at = self._clock()
+        took_s = self._called_at - began
         if self._slow_captures == SLOW_CAPTURES_MAX:
             return
         self._slow_captures = self._slow_captures + 1 if took_s > max(SLOW_CAPTURE_S, idle_s) else 0
@@ -191,6 +203,8 @@ class Keeper:
             advice = "save less often, or make the world smaller"
             with suppress(Exception):  # another thread may be changing the world, which must not fail the save
                 advice = self._live.largest_part(world)
+            if not self._is_paced:
+                advice = f"call save_if_due in a game loop; if that is not enough, {advice}"
             message = "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s"
             log.warning(message, 1000 * took_s, size // 1000, advice)
 

@@ -35,11 +35,16 @@ class HostedServer(Server):
 
     def step(self) -> None:
         super().step()
-        self.hosting.save((self.world, self.seats), self.epoch)
+        self.hosting.save_if_due((self.world, self.seats), self.epoch)
         if sum(each.is_connected for each in self.hosting.computers) < 2:
             self.reached_at = time.monotonic()
         if time.monotonic() - self.reached_at > UNREACHABLE_S:
+            self.hosting.save((self.world, self.seats), self.epoch)
             self.hosting.resign("the other players cannot reach its port")
+
+    def close(self) -> None:
+        self.hosting.save((self.world, self.seats), self.epoch)  # after StopHost, this has no effect
+        super().close()
 
 
 class Network:

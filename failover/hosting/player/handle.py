@@ -98,6 +98,10 @@ class ScriptHosting(Hosting):
         """Raise UsageError."""
         raise UsageError("with server=..., only the script saves the world, with attach().save(world)")
 
+    def save_if_due(self, world: object, epoch: Epoch | None = None) -> NoReturn:
+        """Raise UsageError."""
+        self.save(world)
+
     def end(self, text: str = "", epoch: Epoch | None = None) -> NoReturn:
         """Raise UsageError."""
         raise UsageError("with server=..., only the script ends the game, with attach().end(text)")

@@ -16,7 +16,7 @@ from typing import Any, NoReturn
 from failover import UsageError, WrongVersion
 from failover.hosting.arguments import DEFAULT_ENDING, checked_ending, decode_options
 from failover.hosting.loopback import LOOPBACK, bind_pair, bind_random_pair
-from failover.hosting.save_queue import Save, SaveQueue
+from failover.hosting.save_queue import FRAME_WAIT_S, Save, SaveQueue
 from failover.hosting.server import listeners, messages, reports
 from failover.hosting.server.crashes import CrashWatch
 from failover.hosting.server.descendants import (
@@ -181,7 +181,7 @@ class ServerHost(ABC):
                 raise
 
     def save(self, world: object) -> Reply[None]:
-        """Capture the world, and replicate its changes in the background. This suits every frame.
+        """Capture the world, and replicate its changes in the background. Call it after each move.
 
         The reply completes once this save or a newer one is committed, so that every later server loads it. It
         never fails: if that becomes impossible, the process is ended. A save is sent at once if the script waits
@@ -203,6 +203,18 @@ class ServerHost(ABC):
                 raise
             self._on_saved()
             return reply
+
+    def save_if_due(self, world: object) -> None:
+        """Like `save` about ten times a second; otherwise, return at once. A game loop calls it in every frame.
+
+        It confirms nothing, and a skipped change is saved only by a later call. Use it only in a loop that never
+        stops ticking, and call `save` before `end`, and before the loop pauses or the script exits.
+        """
+        self._check_process("save_if_due")
+        if self._keeper.claim_frame(self._saves):
+            self.save(world)
+        else:
+            self._on_saved()
 
     def end(self, text: str = DEFAULT_ENDING, *, rematch: bool = False) -> Reply[None]:
         """End the game for good, after the saves so far. Without this call, a script that exits is started again.
@@ -415,7 +427,7 @@ class _ChildHost(ServerHost):
 
     def _on_save_due(self) -> None:
         with self._save_due:
-            self._save_due.notify()
+            self._save_due.notify_all()
 
     def _send_saves(self) -> NoReturn:
         while True:
@@ -423,6 +435,12 @@ class _ChildHost(ServerHost):
                 while (delay_s := self._saves.due_at - time.monotonic()) > 0:
                     self._save_due.wait(None if delay_s == math.inf else delay_s)
             self._flush()
+
+    def _wait_for_frame(self) -> None:
+        """Let a game loop save what it has skipped, so that a handover loses none of it."""
+        self._saves.request_frame()
+        with self._save_due:
+            self._save_due.wait_for(lambda: not self._saves.is_frame_requested, FRAME_WAIT_S)
 
     def _flush(self) -> None:
         with self._flush_lock:
@@ -459,6 +477,7 @@ class _ChildHost(ServerHost):
                 self._is_forgotten[message.port] = True
                 self._by_port.pop(message.port, None)
             case messages.Flush():
+                self._wait_for_frame()
                 self._flush()
             case messages.Check():
                 self._send(self._check_world(message))

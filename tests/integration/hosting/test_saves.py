@@ -10,7 +10,7 @@ import trio
 from failover import BecomeHost, NotHost, OutcomeUnknown, StopHost, UsageError
 from failover.hosting import saved_games
 from failover.hosting.save_queue import INTERVAL_S
-from failover.rooms import MovesDiscarded, Split
+from failover.rooms import MovesDiscarded, Split, adapter
 from tests.integration.hosting.support.programs import GAME_ID, host_among
 from tests.support.tiers import long
 from tests.support.waiting import until
@@ -121,6 +121,70 @@ async def test_saving_in_every_frame_sends_a_few_small_changes(arena):
     await replies[-1]
     assert [each.exception(0) for each in replies] == [None] * 500
     assert arena.air.carried - before < 200  # the map alone takes 400 datagrams
+
+
+class Counter:
+    def __init__(self, frame=0):
+        self.frame = frame
+
+
+async def run_loop(program, world, frames, step=1):
+    """Tick at 60 Hz for as long as the program is the host."""
+    for _ in range(frames):
+        if program.epoch is None:
+            return
+        world.frame += step
+        assert program.hosting.save_if_due(world, program.epoch) is None
+        await trio.sleep(1 / 60)
+
+
+@pytest.mark.parametrize("step", [1, 0])
+async def test_a_game_loop_encodes_only_the_saves_that_are_sent(arena, step):
+    encoded = []
+    entry = adapter(Counter, dump=lambda each: encoded.append(each.frame) or each.frame, load=Counter)
+    ada, ben = await arena.gather(2, state_types=[entry])
+    world = Counter()
+    await run_loop(ada, world, 600, step)
+    assert 80 <= len(encoded) <= 101
+    last_encoded = encoded[-1]
+    assert world.frame - last_encoded <= 7
+    await ada.laptop.close()
+    assert (await host_among(ben)).world.frame == last_encoded
+
+
+async def test_a_handover_waits_for_the_frames_that_a_loop_has_skipped(arena):
+    ada, ben = await arena.gather(2, state_types=[Counter])
+    world = Counter()
+    await run_loop(ada, world, 4)
+    assert ada.hosting.load().frame == 1
+    ada.hosting.hand_over("Ben")
+    await run_loop(ada, world, 60)
+    assert (await host_among(ben)).world.frame >= 4
+
+
+async def test_a_handover_does_not_depend_on_a_loop_that_has_stopped(arena):
+    ada, ben = await arena.gather(2, state_types=[Counter])
+    await run_loop(ada, Counter(), 4)
+    await ada.hosting.hand_over("Ben")
+    assert (await host_among(ben)).world.frame == 1
+
+
+async def test_a_skipped_save_neither_hides_a_failing_one_nor_revives_a_former_server(arena):
+    ada, ben = await arena.gather(2)
+    epoch = ada.epoch
+    with pytest.raises(UsageError, match="cannot be stored"):
+        ada.hosting.save_if_due([sys], epoch)
+    ada.hosting.save_if_due([sys], epoch)
+    await until(lambda: ben.hosting.prompt and "cannot be saved" in ben.hosting.prompt.text)
+    with pytest.raises(UsageError, match="epoch must be"):
+        ada.hosting.save_if_due(epoch, "swapped")
+    await ada.save("last")
+    await ada.hosting.hand_over("Ben")
+    await host_among(ben)
+    await ben.hosting.hand_over("Ada")
+    await until(lambda: ada.epoch not in (None, epoch))
+    ada.hosting.save_if_due("stale", epoch)
+    assert ada.hosting.load() == "last"
 
 
 async def test_a_save_that_the_program_waits_for_is_not_held_back(arena):

@@ -269,7 +269,7 @@ class HostingPlayer(PlainPlayer):
         world = self._hosting.load() or World()
         self.servers_started += 1
         with scope:
-            await self._serve(world, partial(self._hosting.save, epoch=epoch))
+            await self._serve(world, partial(self._hosting.save_if_due, epoch=epoch))
 
 
 class ScriptPlayer:
@@ -311,7 +311,7 @@ def _serve_script() -> None:
         state = pickle.dumps(world)
         for client in clients:
             udp.sendto(state, client)
-        host.save(world)
+        host.save_if_due(world)
 
 
 def _open_udp(address: tuple[str, int]) -> socket.socket:

@@ -132,6 +132,45 @@ def test_a_crashed_loop_is_replaced_whatever_its_names_but_a_crashed_handler_onl
     assert ada.ask("look")[1] == [True, 29]
 
 
+def test_a_loop_whose_saves_are_mostly_skipped_hands_over_its_last_frame_and_is_recognized(game, tmp_path):
+    script = """
+        import failover.hosting.save_queue
+
+        failover.hosting.save_queue.INTERVAL_S = 3600  # so that only the first call is due by itself
+        failover.hosting.server.attachment.FRAME_WAIT_S = 60
+
+        def run():
+            for frame in range(10**6):
+                host.save_if_due(world)
+                if frame > 30 and world == ["skipped", "crash"]:
+                    raise IndexError("a bug")
+                threading.Event().wait(0.02)
+
+        def handle(connection, address):
+            stream = connection.makefile("rw")
+            for line in stream:
+                if line.strip() == "start":
+                    threading.Thread(target=run).start()
+                    while host.load() is None:
+                        time.sleep(0.02)
+                elif line.strip():
+                    world.append(line.strip())
+                print(json.dumps(world), file=stream, flush=True)
+
+        serve(socket.create_server(host.address), handle)
+    """
+    server = write_script(tmp_path, ATTACH, script)
+    ada, ben = (game.start(each, server=server) for each in ("Ada", "Ben"))
+    wait_until_hosting(ada, ben)
+    ada.ask("start")
+    assert ada.ask("skipped") == ["skipped"]
+    ada.type("hand_over Ben")
+    wait_until_hosting(ben, ada)
+    assert ben.ask("start") == ["skipped"]
+    ben.ask("crash")
+    ben.expect("server.py crashed with IndexError: a bug")
+
+
 @pytest.mark.parametrize("pool", ["concurrent.futures.ProcessPoolExecutor", *long("multiprocessing.Pool")])
 def test_a_pool_in_a_script_without_a_guard_is_reported(game, tmp_path, pool):
     script = f"""

@@ -48,8 +48,9 @@ class Server:
             with self._lock:
                 self._world.step()
                 self._view = self._world.summary()
-                self._host.save(self._world)
+                self._host.save_if_due(self._world)
                 if self._world.is_over and not self._has_ended:
+                    self._host.save(self._world)
                     self._end()
             self._record_seats()
             time.sleep(-time.monotonic() % (1 / mine.TICK_RATE))
