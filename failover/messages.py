@@ -11,6 +11,7 @@ from failover.encoding.bounds import MaxSize, Range
 from failover.encoding.codec import Codec
 from failover.ids import Generation, LogEnd, LogIndex, MemberId, Term, immutable
 from failover.net.secrets import SECRETS_MAX, Secrets
+from failover.net.transfers.protocol import BATCH_SIZE_MAX
 from failover.raft import messages
 from failover.state.log_records import (
     USES_MAX,
@@ -461,6 +462,20 @@ class Waiting:
     """The member that should continue alone, which may be the sender, or None if no player has chosen to."""
 
 
+@immutable
+class CompressedAppend:
+    """An encoded `AppendEntries` as a zlib stream, which the leader sends to a learner that is catching up."""
+
+    size: Annotated[int, Range(1, BATCH_SIZE_MAX)]
+    """The size of the encoded message."""
+    data: bytes
+
+
+@immutable
+class CompressedSnapshot(messages.InstallSnapshot):
+    """An `InstallSnapshot` whose transfer is a zlib stream. `size` is what that stream expands to."""
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending, JoinPaused}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageV1}
@@ -517,5 +532,7 @@ WIRE = Codec(
         92: GenerationEnded,
         93: JoinPaused,
         94: SlowCall,
+        95: CompressedAppend,
+        96: CompressedSnapshot,
     }
 )

@@ -9,6 +9,7 @@ relay/             the relay server and its client, for members behind NATs
 port_mapping/      asks the router to forward a port, with PCP, NAT-PMP or UPnP
 frames.py          the frames inside a decrypted datagram
 datagram.py        the datagram types and sizes
+compression.py     compresses what a member needs in order to catch up, and expands it within a bound
 transfers/         reliable transfer of snapshots and of messages larger than a datagram
 lan/               LAN discovery: short codes, lists of open games, and mDNS announcements
 sockets.py         the UDP transport

@@ -15,6 +15,7 @@ from failover.net.addresses import ADDRESSES_MAX, RELAY_SERVER, Address, AnyAddr
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, seal_incarnation
 from failover.net.datagram import (
+    COMPRESSING_VERSION,
     DATAGRAM_SIZE_MAX,
     EXIT_NOTICE_HEADER,
     EXIT_NOTICE_SIZE,
@@ -595,6 +596,12 @@ class Peers:
         """Return whether there is a channel to the member and the member is responsive."""
         peer = self._members.get(member) or self._contacts.get(member)
         return peer is not None and peer.is_connected
+
+    def reads_compressed(self, member: MemberId) -> bool:
+        """Return whether the member's current process has offered `COMPRESSING_VERSION`."""
+        peer = self._members.get(member)
+        channel = None if peer is None else peer.channels.sending
+        return channel is not None and channel.version >= COMPRESSING_VERSION
 
     def latency_s(self, member: MemberId) -> float | None:
         """Return the shortest of the last few round-trip times to a member, or None if there is no sample.

@@ -56,6 +56,7 @@ class Channel:
         "local_index",
         "peer_incarnation",
         "retire_at",
+        "version",
     )
 
     def __init__(
@@ -72,6 +73,7 @@ class Channel:
         address: AnyAddress,
         claims: InitiationPayload | None = None,
         generation: Generation = NO_GENERATION,
+        version: int = VERSION,
     ) -> None:
         self._seal = ChaCha20Poly1305(send_key).encrypt
         self._open = ChaCha20Poly1305(receive_key).decrypt
@@ -85,6 +87,8 @@ class Channel:
         The byte counts include only the plaintext. The `peer.traffic` module accounts for headers and
         authentication tags.
         """
+        self.version = version
+        """The protocol version that the handshake has chosen."""
         self.local_index = local_index
         self.initiated = initiated
         """Whether this side started the handshake that created the channel."""

@@ -48,7 +48,7 @@ from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.crypto import cookies
 from failover.net.crypto.copy_detection import NO_INCARNATION, SEAL_SIZE, SealedIncarnation
-from failover.net.datagram import DATAGRAM_SIZE_MAX, VERSION
+from failover.net.datagram import COMPRESSING_VERSION, DATAGRAM_SIZE_MAX, VERSION
 
 TYPE_INITIATION, TYPE_RESPONSE = 1, 2
 HANDSHAKE_SIZE = DATAGRAM_SIZE_MAX
@@ -112,6 +112,11 @@ class InitiationPayload:
     Members on different branches can complete a handshake. However, the only messages that they may exchange are
     the ones in JOIN frames, which are used for joining and for comparing histories.
     """
+
+    @property
+    def chosen_version(self) -> int:
+        """The highest protocol version that both sides support, if they have one in common."""
+        return min(self.version_max, COMPRESSING_VERSION)
 
     def pack(self) -> bytes:
         """Encode the payload, zero-padded to 1,016 bytes."""

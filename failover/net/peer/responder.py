@@ -216,7 +216,7 @@ class HandshakeResponder:
             payload = handshake.InitiationPayload.unpack_untrusted(responder.payload)
         except MalformedBytes:
             return "not authentic"
-        if not payload.version_min <= VERSION <= payload.version_max:
+        if payload.chosen_version < max(payload.version_min, VERSION):
             return "no common version"
         if not noise.is_canonical(responder.initiator_static):
             return "static key in a second spelling"
@@ -327,6 +327,7 @@ class HandshakeResponder:
             generation=initiation.claims.generation,
             address=initiation.source,
             claims=initiation.claims,
+            version=initiation.claims.chosen_version,
         )
         context.log_keys(
             ours=local_index, receive=keys.initiator_sends, theirs=initiation.index, send=keys.responder_sends
@@ -353,7 +354,7 @@ class HandshakeResponder:
         payload = handshake.ResponsePayload(
             incarnation=context.incarnation,
             previous_incarnation=context.previous_incarnation,
-            version=VERSION,
+            version=initiation.claims.chosen_version,
             generation=context.generation,
             observed=None if isinstance(source, RelayedAddress) else source,
             seal=context.copy_detector.own.seal,

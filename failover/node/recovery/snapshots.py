@@ -9,9 +9,9 @@ commits on every member at once.
 
 import hashlib
 import hmac
-import io
 import logging
 import tempfile
+import zlib
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from functools import partial
@@ -21,7 +21,10 @@ from typing import IO, cast
 import trio
 
 from failover.errors import MalformedBytes, StorageFailed
-from failover.ids import LogIndex, MemberId, Term, immutable, short
+from failover.ids import LogIndex, MemberId, Term, mutable, short
+from failover.messages import CompressedSnapshot
+from failover.net import compression
+from failover.net.transfers.protocol import SNAPSHOT_SIZE_MAX
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX, store_last_move, store_terms
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core
@@ -82,6 +85,9 @@ class Spool(tempfile.SpooledTemporaryFile[bytes]):
     or missing. With an in-memory storage, the spool stays in memory at any size.
     """
 
+    expanded_size: int | None = None
+    """If the file holds a compressed snapshot, the size that its sender has declared for the content."""
+
     def __init__(self, storage: Storage) -> None:
         file: Path | None = getattr(storage, "file", None)
         if file is None:
@@ -119,10 +125,14 @@ class FileSink:
     """A `SnapshotSink` that writes an incoming snapshot to a temporary file, using the disk writer."""
 
     def __init__(
-        self, run: Callable[[Callable[[], object], Callable[[object], None]], None], storage: Storage
+        self,
+        run: Callable[[Callable[[], object], Callable[[object], None]], None],
+        storage: Storage,
+        expanded_size: int | None = None,
     ) -> None:
         self._run = run
         self._file = Spool(storage)
+        self._file.expanded_size = expanded_size
         self._size = 0
         self._chunks: list[tuple[int, bytes]] = []
         self._chunks_size = 0
@@ -225,12 +235,14 @@ class FileSink:
         self._run(guarded, done)
 
 
-@immutable
+@mutable
 class _Copy:
     """A temporary copy of the stored snapshot, so that a newer snapshot can be stored while this one is sent."""
 
     meta: SnapshotMeta
     source: FileSource
+    smallest: FileSource | None = None
+    """The compressed form, or `source` if that is no larger. None until a peer that reads both needs the copy."""
 
 
 @ki_protected
@@ -319,10 +331,15 @@ class Snapshots:
     async def _send(self, member: MemberId, term: Term) -> None:
         async with self._copying:
             copy = await self._get_copy()
+            if copy is not None and copy.smallest is None and self._reads_compressed(member):
+                copy.smallest = await self._compress(copy.source)
         if copy is not None:
             meta, source = copy.meta, copy.source
-            header = InstallSnapshot(
-                term, meta.last_index, meta.last_term, meta.membership, meta.membership_index, source.size
+            if copy.smallest is not None and self._reads_compressed(member):  # the member may have restarted
+                source = copy.smallest
+            kind = InstallSnapshot if source is copy.source else CompressedSnapshot
+            header = kind(
+                term, meta.last_index, meta.last_term, meta.membership, meta.membership_index, copy.source.size
             )
             try:
                 self._loop.with_peers(lambda peers, now: peers.send_snapshot(member, header, source, now))
@@ -356,6 +373,37 @@ class Snapshots:
                 return self._copy
         return None
 
+    def _reads_compressed(self, member: MemberId) -> bool:
+        return self._loop.engine.with_peers(lambda peers, _: peers.reads_compressed(member))
+
+    async def _compress(self, source: FileSource) -> FileSource:
+        """Return a compressed copy, or `source` if that saves nothing or the copy cannot be written."""
+        file = Spool(self._storage)
+        digest = hashlib.sha256()
+
+        def read(offset: int, size: int) -> bytes:  # the lock excludes any transfer that reads the same file
+            return self._loop.engine.with_peers(lambda *_: source.read(offset, size))
+
+        def add(block: bytes) -> bool:
+            data = stream.compress(block) if block else stream.flush()
+            digest.update(data)
+            with suppress(OSError):
+                file.write(data)
+                file.flush()
+                return True
+            return False
+
+        with suppress(OSError):
+            if source.size > SNAPSHOT_SIZE_MAX or not compression.is_compressible(read, source.size):
+                return source
+            stream = zlib.compressobj(compression.level_for(source.size))
+            for offset in range(0, source.size + CHUNK_SIZE, CHUNK_SIZE):  # the last block is empty
+                if not await self._on_disk(partial(add, read(offset, CHUNK_SIZE))):
+                    return source
+            if file.tell() < source.size:
+                return FileSource(file, file.tell(), digest.digest())
+        return source
+
     async def _forget(self, copy: _Copy) -> None:
         await trio.sleep(COPY_KEPT_S)
         if self._copy is copy:
@@ -364,18 +412,19 @@ class Snapshots:
     # --- receiving snapshots ---
 
     def open_sink(self, member: MemberId, header: object, size: int) -> FileSink | None:
-        """Return a sink for an incoming snapshot transfer, or None if `header` is not an `InstallSnapshot`."""
-        return (
-            FileSink(self._loop.engine.run_on_disk, self._storage) if isinstance(header, InstallSnapshot) else None
-        )
+        """Return a sink for an incoming snapshot transfer, or None if `header` describes no valid snapshot."""
+        if not isinstance(header, InstallSnapshot) or header.size > SNAPSHOT_SIZE_MAX:
+            return None
+        expanded_size = header.size if isinstance(header, CompressedSnapshot) else None
+        return FileSink(self._loop.engine.run_on_disk, self._storage, expanded_size)
 
     def install(self, meta: SnapshotMeta, received: object, restored: Callable[[], None]) -> None:
         """Store a snapshot from the leader, restore the state machine from it, and then call `restored`."""
         self.received_count += 1
         log.debug("installing a snapshot at entry %d", meta.last_index)
-        self._nursery.start_soon(self._install, meta, cast(IO[bytes], received), restored)
+        self._nursery.start_soon(self._install, meta, cast(Spool, received), restored)
 
-    async def _install(self, meta: SnapshotMeta, file: IO[bytes], restored: Callable[[], None]) -> None:
+    async def _install(self, meta: SnapshotMeta, file: Spool, restored: Callable[[], None]) -> None:
         """Store the snapshot and restore the state machine from it.
 
         The snapshot replaces the log only after the restore has succeeded, so that a bad snapshot destroys no
@@ -383,15 +432,14 @@ class Snapshots:
         """
 
         def restore() -> None:
-            file.seek(0)
-            chunks = self._loop.interleave(iter(partial(file.read, RESTORE_BATCH_SIZE), b""))
-            self._replica.restore(meta.last_index, chunks)
+            chunks = self._loop.interleave(_read_untrusted(file))
+            self._replica.restore(meta.last_index, filter(None, chunks))
 
         try:
-            await self._store(meta, _steps(file), replaces_log=True, before_commit=restore)
+            steps = _blocks(_read_untrusted(file), self._loop.clock)
+            await self._store(meta, steps, replaces_log=True, before_commit=restore)
         except MalformedBytes as error:
-            log.warning("ignoring an unreadable snapshot from the leader: %s", error)
-            self._loop.engine.counters["message: snapshot that cannot be read"] += 1
+            self._report_unreadable(error)
             self._loop.command(partial(Core.on_snapshot_installed, succeeded=False))
             return
         # Stop the member. Either its state is only partly restored, or the snapshot requires a newer version of
@@ -410,12 +458,20 @@ class Snapshots:
         the snapshot.
         """
         self.received_count += 1
-        self._nursery.start_soon(self._keep, meta, cast(IO[bytes], received))
+        self._nursery.start_soon(self._keep, meta, cast(Spool, received))
 
-    async def _keep(self, meta: SnapshotMeta, file: IO[bytes]) -> None:
-        await self._store(meta, _steps(file), replaces_log=False)
+    async def _keep(self, meta: SnapshotMeta, file: Spool) -> None:
+        stored = False
+        try:
+            stored = await self._store(meta, _blocks(_read_untrusted(file), self._loop.clock), replaces_log=False)
+        except (MalformedBytes, OSError) as error:
+            self._report_unreadable(error)
         file.close()
-        self._loop.command(lambda core, now: core.on_snapshot_stored(meta, now))
+        self._loop.command(lambda core, now: core.on_snapshot_stored(meta if stored else None, now))
+
+    def _report_unreadable(self, error: Exception) -> None:
+        log.warning("ignoring an unreadable snapshot from the leader: %s", error)
+        self._loop.engine.counters["message: snapshot that cannot be read"] += 1
 
     # --- helpers ---
 
@@ -431,19 +487,19 @@ class Snapshots:
         """Store a snapshot one step at a time. Return False if it was aborted in favor of a newer snapshot.
 
         Each item in `steps` is either a write job or None. For None, this method yields to the main loop. If
-        `before_commit` raises, the exception propagates and the previously stored snapshot is kept.
+        `steps` or `before_commit` raises, the exception propagates and the previously stored snapshot is kept.
         """
         async with self._storing:
             writer = await self._on_disk(self._storage.snapshot_writer)
-            for step in steps:
-                if should_abort():
-                    await self._on_disk(writer.abandon)
-                    return False
-                if step is None:
-                    await trio.lowlevel.checkpoint()
-                else:
-                    await self._on_disk(partial(step, writer))
             try:
+                for step in steps:
+                    if should_abort():
+                        await self._on_disk(writer.abandon)
+                        return False
+                    if step is None:
+                        await trio.lowlevel.checkpoint()
+                    else:
+                        await self._on_disk(partial(step, writer))
                 before_commit()
             except Exception:
                 await self._on_disk(writer.abandon)
@@ -487,18 +543,13 @@ def _add(block: bytes, writer: SnapshotWriter) -> None:
     writer.add(block)
 
 
-def _steps(file: IO[bytes]) -> Iterator[_Step]:
-    """Yield the write steps that copy a snapshot file into the storage, one chunk per step.
-
-    Each step seeks to its own offset, so that the disk writer can safely retry the step when the disk is full.
-    """
-    for offset in range(0, file.seek(0, io.SEEK_END), CHUNK_SIZE):
-        yield partial(_add_from, file, offset)
-
-
-def _add_from(file: IO[bytes], offset: int, writer: SnapshotWriter) -> None:
-    file.seek(offset)
-    writer.add(file.read(CHUNK_SIZE))
+def _read_untrusted(file: Spool) -> Iterator[bytes]:
+    """Return the content of a received snapshot, in chunks of up to 64 KiB. Some of them may be empty."""
+    file.seek(0)
+    chunks = iter(partial(file.read, RESTORE_BATCH_SIZE), b"")
+    if file.expanded_size is None:
+        return chunks
+    return compression.expand_untrusted(chunks, file.expanded_size)
 
 
 def _copy_some(chunks: Iterator[bytes], file: IO[bytes], hash_chunk: Callable[[bytes], None]) -> int | None:

@@ -18,18 +18,21 @@ Raft core only through `_deliver`, which takes no time argument and reads the cl
 
 import math
 import threading
+import zlib
 from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Protocol
 
+from failover.errors import MalformedBytes
 from failover.ids import Generation, LogIndex, MemberId, Term
-from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE
-from failover.net import message_log
+from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE, CompressedAppend
+from failover.net import compression, message_log
 from failover.net.addresses import AnyAddress
 from failover.net.crypto.handshake import TYPE_INITIATION
 from failover.net.peers import Peers
 from failover.net.sockets import Transport
+from failover.net.transfers.protocol import BATCH_SIZE_MAX
 from failover.node.runtime.disk_writer import Done, Job, Writer
 from failover.node.runtime.surroundings import Clock
 from failover.raft.core import Core
@@ -337,7 +340,9 @@ class Engine:
         core, peers, now = self._core, self._peers, self._clock()
         message: Any
         for sender, message in peers.inbox:
-            if type(message) not in _CORE_KINDS or sender in self.departed:
+            if type(message) is CompressedAppend and sender not in self.departed:
+                self._deliver_compressed(sender, message, now)
+            elif type(message) not in _CORE_KINDS or sender in self.departed:
                 self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif type(message) is InstallSnapshot:
                 self.counters["message: snapshot announced without its bytes"] += 1
@@ -351,6 +356,20 @@ class Engine:
         if peers.has_pending_input or peers.restarted:
             self._deliver_rare_inputs(now)
         return now
+
+    def _deliver_compressed(self, sender: MemberId, compressed: CompressedAppend, now: float) -> None:
+        """Expand an append only now, so that the inbox never holds more than the network has carried."""
+        try:
+            encoded = b"".join(compression.expand_untrusted([compressed.data], compressed.size))
+            message = WIRE.decode_untrusted(encoded)
+        except MalformedBytes:
+            message = None
+        if type(message) is not AppendEntries:
+            self.counters["message: malformed"] += 1
+        elif message.term > self._core.term + TERMS_AHEAD_MAX:
+            self.counters["message: term far ahead"] += 1
+        else:
+            self._core.receive(sender, message, now)
 
     def _deliver_rare_inputs(self, now: float) -> None:
         core, peers = self._core, self._peers
@@ -440,8 +459,27 @@ class Engine:
             message_log.sent(to, message)
             if message is not previous:  # a message for several followers is encoded once
                 previous, encoded = message, WIRE.encode(message)
-            label = (message.term, message.last_index) if type(message) is AppendEntries else None
-            self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS, label)
+            if type(message) is AppendEntries:
+                body = _compress(encoded) if self._should_compress(to, message) else encoded
+                self._peers.send_encoded(to, body, now, label=(message.term, message.last_index))
+            else:
+                self._peers.send_encoded(to, encoded, now, type(message) in ONE_WAY_KINDS)
+
+    def _should_compress(self, to: MemberId, append: AppendEntries) -> bool:
+        """Return whether an append is a learner's backlog. Compressing any other one could delay a commit."""
+        if append.prev_log_index >= append.commit_index:
+            return False
+        membership = self._core.log.membership
+        return membership is not None and to in membership.learners and self._peers.reads_compressed(to)
+
+
+def _compress(encoded: bytes) -> bytes:
+    """Return an encoded `AppendEntries` as an encoded `CompressedAppend`, or unchanged if that saves nothing."""
+    size = len(encoded)
+    if size > BATCH_SIZE_MAX or not compression.is_compressible(lambda at, count: encoded[at : at + count], size):
+        return encoded
+    compressed = CompressedAppend(size, zlib.compress(encoded, compression.level_for(size)))
+    return min(encoded, WIRE.encode(compressed), key=len)
 
 
 def _drain[T](items: list[T]) -> list[T]:

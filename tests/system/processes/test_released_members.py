@@ -89,3 +89,47 @@ def test_a_group_that_current_members_have_created_admits_the_previous_release(t
         start_old(members, *third)
         for number in (1, 2):
             members.expect(number, f"^level {FEATURE_LEVEL - 1}$")
+
+
+LARGE_MEMBER = """
+import math
+import sys
+import failover
+from failover.machines import PLAIN, Rules
+
+class Lines(Rules):
+    def first_state(self):
+        return []
+
+    def play(self, state, move, context):
+        state.append(move)
+        return len("".join(state))
+
+storage, snapshot_entries, *ticket = sys.argv[1:]
+timing = failover.Timing(snapshot_entries=int(snapshot_entries), kept_entries=0, snapshot_replay_s=math.inf)
+options = {"storage": storage, "bind": "127.0.0.1", "settings": failover.Settings(timing=timing)}
+with failover.start_member(Lines(), create=not ticket, ticket=ticket[0] if ticket else None, **options) as member:
+    for _ in range(1 if ticket else 10):
+        reply = member.request(PLAIN.encode("" if ticket else "grass " * 5_000), timeout=60).result()
+    print("reply", reply.hex(), flush=True)
+    if not ticket:
+        print(member.invite(uses=2).result(), flush=True)
+    sys.stdin.read()
+"""
+
+
+@pytest.mark.usefixtures("relaxed_timing")
+@pytest.mark.parametrize("snapshot_entries", ["1000", "8"], ids=["entries", "snapshot"])
+@pytest.mark.parametrize("is_creator_released", [False, True])
+def test_both_releases_get_a_compressible_state(tmp_path, start_old, is_creator_released, snapshot_entries):
+    script = tmp_path / "member.py"
+    script.write_text(LARGE_MEMBER, encoding="utf-8")
+    with closing(Terminals(script)) as members:
+        start_released = partial(start_old, members)
+        start_creator = start_released if is_creator_released else members.start
+        start_creator(str(tmp_path / "0.db"), snapshot_entries)
+        ticket = members.expect(0, r"^failover1-\S+")[0]
+        (reply,) = (line for line in members.running[0].lines if line.startswith("reply"))
+        for number, start in enumerate((members.start, start_released), 1):
+            start(str(tmp_path / f"{number}.db"), snapshot_entries, ticket)
+            members.expect(number, f"^{reply}$")

@@ -29,6 +29,7 @@ class Sizes:
     paced_s: float = 15.0
     scale_s: float = 8.0
     shared_link_s: float = 24.0
+    disk_writes_s: float = 120.0
     joins: int = 7
     http_s: int = 5
     grown_commits: int = 300_000
@@ -56,6 +57,7 @@ class Sizes:
             paced_s=2.0,
             scale_s=1.0,
             shared_link_s=2.0,
+            disk_writes_s=1.0,
             joins=1,
             http_s=1,
             grown_commits=20_000,

@@ -4,7 +4,8 @@ The server pushes 30 states a second to each connection. Each state holds the ti
 latency includes any wait in the sender's buffers. A direct connection to the same server is the reference.
 
 A guest's link of 20 Mbit/s has a queue of 150 ms, and also carries a download, or a video that fetches 2.5 MB
-every 2 s. In `slow_upload`, the game's own traffic fills the host's upload instead.
+every 2 s. In `slow_upload`, the game's own traffic fills the host's upload instead. `slow_join` and `disk_writes`
+use the same players without any other traffic.
 """
 
 import itertools
@@ -19,6 +20,8 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
 from typing import Any
+
+import psutil
 
 from failover import HostChanged
 from failover.hosting import Hosting, attach, share_hosting
@@ -39,6 +42,8 @@ HOST, GUEST, WEB = range(3)
 LOADS = {"video": PERIOD_S, "download": 0.0}
 """The interval between the segments of each kind of foreign traffic."""
 WORLD_SIZE = 1_000_000
+UNIT_SIZE = 84
+SAVE_S = 0.1
 TICK_S = 1 / 30
 SETTLE_S = 3.0
 JOIN_TIMEOUT_S = 120.0
@@ -122,6 +127,32 @@ def slow_upload(bench: Bench) -> list[Row]:
     return [*rows, Row(name=f"{name}: the join", value=join_s, unit="s"), _migrations_row(name, migrations)]
 
 
+def slow_join(bench: Bench) -> list[Row]:
+    """Time the join of a world of dicts, which compresses, over an otherwise idle upload of 1 Mbit/s."""
+    bench.say("slow-join")
+    with _lan(2) as lan, _game(bench, lan, 1) as (host,), _player(bench, lan, GUEST) as joiner:
+        host.ask("save", size=WORLD_SIZE, kind="D")
+        lan.limit_upload(HOST, kbit_per_s=1_000, queue_ms=500)
+        join_s = joiner.ask("open", JOIN_TIMEOUT_S, ticket=host.ask("status")["ticket"])["took_s"]
+    return [Row(name="join at 1 Mbit/s: 1 MB of dicts", value=join_s, unit="s")]
+
+
+def disk_writes(bench: Bench) -> list[Row]:
+    """Measure what a guest writes while the server saves ten small changes a second."""
+    rows = []
+    for label, size in (("10 kB", 10_000), ("1 MB", WORLD_SIZE)):
+        bench.say(f"disk-writes: {label}")
+        with _lan(2) as lan, _game(bench, lan, 2) as (host, guest):
+            host.ask("save", size=size, kind="T")
+            time.sleep(SETTLE_S)
+            before = guest.ask("status")["written"]
+            time.sleep(bench.sizes.disk_writes_s)
+            written = guest.ask("status")["written"] - before
+        name = f"ten small saves a second in a world of {label}: disk writes"
+        rows.append(Row(name=name, value=written / bench.sizes.disk_writes_s * 3600 / 1e6, unit="MB/h"))
+    return rows
+
+
 def _count_migrations(host: Child) -> int:
     return int(host.ask("status")["epochs"]) - 1
 
@@ -194,10 +225,19 @@ def _serve() -> None:
             size = int(request[1:])
             if request.startswith(b"S"):
                 host.save(random.Random(0).randbytes(size)).result()
+            elif request.startswith(b"D"):
+                host.save(_build_units(size)).result()
+            elif request.startswith(b"T"):
+                _start_thread(save_turns, random.Random(0).randbytes(size))
             elif request.startswith(b"F"):
                 connection.sendall(bytes(size))
             else:
                 _push_states(connection, size)
+
+    def save_turns(terrain: bytes) -> None:
+        for turn in itertools.count():
+            host.save({"turn": turn, "terrain": terrain})
+            time.sleep(SAVE_S - time.monotonic() % SAVE_S)
 
     def accept(listener: socket.socket) -> None:
         while True:
@@ -205,6 +245,20 @@ def _serve() -> None:
 
     _start_thread(accept, socket.create_server(("0.0.0.0", DIRECT_PORT)))
     accept(socket.create_server(host.address))
+
+
+def _build_units(size: int) -> dict[str, Any]:
+    rng = random.Random(1)
+    return {
+        f"u{number}": {
+            "x": rng.uniform(0, 999),
+            "y": rng.uniform(0, 999),
+            "hp": rng.randrange(100),
+            "bag": rng.sample(["grass", "water", "rock", "forest", "sand"], 2),
+            "stats": {"attack": rng.randrange(20), "speed": rng.randrange(9)},
+        }
+        for number in range(size // UNIT_SIZE)
+    }
 
 
 def _push_states(connection: socket.socket, size: int) -> None:
@@ -249,10 +303,16 @@ class _Player:
 
     def status(self) -> dict[str, Any]:
         hosting = self._hosting
-        return {"ticket": hosting.ticket, "is_safe": hosting.survives_crash, "epochs": len(self._epochs)}
+        return {
+            "ticket": hosting.ticket,
+            "is_safe": hosting.survives_crash,
+            "epochs": len(self._epochs),
+            "written": psutil.Process().io_counters().write_bytes,
+        }
 
-    def save(self, size: int) -> dict[str, Any]:
-        with _request(self._hosting.address, b"S", size) as connection:
+    def save(self, size: int, kind: str = "S") -> dict[str, Any]:
+        """Have the server save random bytes once (S), dicts once (D), or random bytes with each turn (T)."""
+        with _request(self._hosting.address, kind.encode(), size) as connection:
             connection.recv(1)
         return {}
 

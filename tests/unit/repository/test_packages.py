@@ -15,9 +15,9 @@ ORDERS = {
     "failover": "ids errors logs inherited_files util events encoding raft storage net state settings messages"
     " node member member_thread witness __init__ machines http worlds rooms hosting packaged ui testing"
     " service sidecar cli __main__",
-    "failover.net": "message_log datagram rate_limit addresses host_names link_profiles settings secrets"
-    " interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping transfers"
-    " peer peers",
+    "failover.net": "message_log datagram rate_limit compression addresses host_names link_profiles settings"
+    " secrets interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping"
+    " transfers peer peers",
     "failover.node": "runtime discovery bootstrap requests membership recovery hosting *",
     "failover.node.recovery": "* forks pauses",
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"

@@ -7,6 +7,7 @@ the parsed value must reproduce the input exactly.
 import io
 import json
 import math
+import zlib
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import islice
@@ -22,7 +23,7 @@ from failover.encoding.codec import Codec
 from failover.errors import BadAddress, BadSettings, BadTicket, MalformedBytes
 from failover.ids import ClusterId, MemberId
 from failover.messages import WIRE
-from failover.net import addresses, frames
+from failover.net import addresses, compression, frames
 from failover.net.addresses import Address
 from failover.net.crypto import handshake
 from failover.net.datagram import VERSION
@@ -40,6 +41,31 @@ TICKET = Ticket(
     (Contact(MemberId(b"m" * 32), (Address("192.0.2.1", 7777), Address("2001:db8::1", 7777))),),
     b"g" * 32, b"i" * 16, b"s" * 32, 1_800_000_000,
 )  # fmt: skip
+
+
+# Compression.
+
+
+def read_compressed(data: bytes) -> None:
+    """Fuzz the expansion. The input is a declared size of three bytes, a chunk size, and the stream."""
+    size = int.from_bytes(data[:3])
+    chunk_size = 1 + int.from_bytes(data[3:4]) ** 2
+    stream = data[4:]
+    chunks = [stream[at : at + chunk_size] for at in range(0, len(stream), chunk_size)]
+    content = bytearray()
+    with suppress(MalformedBytes):
+        for step in compression.expand_untrusted(chunks, size):
+            content += step
+            assert len(step) <= compression.STEP_SIZE and len(content) <= size
+        reference = zlib.decompressobj()
+        assert reference.decompress(stream) == content and len(content) == size
+        assert reference.eof and not reference.unused_data
+
+
+def compressed_seeds() -> list[bytes]:
+    """Return valid inputs with stored, fixed and dynamic blocks, and one that takes several steps."""
+    contents = (b"", b"abc", bytes(range(256)), b"grass water rock " * 50 + bytes(range(99)), bytes(200_000))
+    return [len(each).to_bytes(3) + bytes([root]) + zlib.compress(each) for each in contents for root in (0, 255)]
 
 
 # Frames.

@@ -85,6 +85,7 @@ def _exchange() -> list[bytes]:
 TARGETS = {
     "frames": Target(parsers.read_frames, _frames, 1_200),
     "messages": Target(parsers.read_messages, _messages),
+    "compressed": Target(parsers.read_compressed, parsers.compressed_seeds),
     "addresses": Target(
         parsers.read_addresses, lambda: [b"\2\4\0\1" + bytes(4), b"[::1]:7", b"\1\6" + bytes(18)], 200
     ),

@@ -14,7 +14,7 @@ BLOCK = 65_536
 
 
 class Bulky:
-    """A state machine that holds incompressible blocks and counts how often each command was applied."""
+    """A state machine that holds blocks of hex digits and counts how often each command was applied."""
 
     def __init__(self) -> None:
         self.blocks: list[bytes] = []
@@ -26,7 +26,7 @@ class Bulky:
         text = command.decode()
         if text.startswith("fill "):
             dice = random.Random(text)
-            self.blocks += [dice.randbytes(BLOCK) for _ in range(16)]
+            self.blocks += [dice.randbytes(BLOCK // 2).hex().encode() for _ in range(16)]
         self.counts[text] = self.counts.get(text, 0) + 1
         return b"%d" % self.counts[text]
 
