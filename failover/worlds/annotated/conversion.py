@@ -13,7 +13,7 @@ import sys
 from collections import abc, deque
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
-from functools import reduce
+from functools import cache, reduce
 from itertools import islice
 from operator import or_
 from typing import Any, NoReturn
@@ -24,7 +24,7 @@ from failover import MalformedBytes
 from failover.util import interruptible
 from failover.util.cbor_tags import BUILT_IN_TAGS
 from failover.worlds.annotated.adapting import Adapter
-from failover.worlds.annotated.bulk import bulk_converter, has_slots
+from failover.worlds.annotated.bulk import BULK_MIN, bulk_converter, has_slots
 from failover.worlds.annotated.census import take_census
 from failover.worlds.annotated.labels import labeled
 from failover.worlds.annotated.layouts import Layout, layout_of
@@ -296,7 +296,10 @@ class _Compiler:
     def __init__(self, dumper: _Compiler | None = None, *, is_trusted: bool = False) -> None:
         self._dumper, self._is_loading, self._is_trusted = dumper or self, dumper is not None, is_trusted
         self._compiled: dict[Shape, Convert] = {}
-        self._convert_unannotated_dict = self._dict(ANY, ANY)
+        self._many = cache(self._compile_many)
+        self._convert_any_dict = self._dict(ANY, ANY)
+        self._unchanged = _ATOMS | {str} if is_trusted else _ATOMS
+        """The types whose values need neither a copy nor a check."""
 
     def compile(self, shape: Shape) -> Convert:
         if shape not in self._compiled:
@@ -396,13 +399,17 @@ class _Compiler:
 
         return load if self._is_loading else dump
 
-    def _many(self, shape: Shape) -> Callable[[Sequence[Any], int, Iterable[Any]], list[Any]]:
-        """Compile a function that converts a sequence of values, given their depth and their indexes or keys."""
+    def _compile_many(self, shape: Shape) -> Callable[..., list[Any]]:
+        """Compile a function that converts a sequence of values, given their depth and any keys."""
         convert_item = self.compile(shape)
-        bulk = bulk_converter(shape, is_loading=self._is_loading, is_trusted=self._is_trusted)
+        bulk = bulk_converter(shape, self._many, is_loading=self._is_loading, is_trusted=self._is_trusted)
+        count_min = 0 if shape.kind == "atom" else BULK_MIN
 
-        def convert(values: Sequence[Any], depth: int, keys: Iterable[Any]) -> list[Any]:
-            converted = bulk(values) if depth < DEPTH_MAX else None
+        def convert(values: Sequence[Any], depth: int, keys: Iterable[Any] = _INDEXES) -> list[Any]:
+            try:
+                converted = bulk(values, depth) if len(values) >= count_min and depth < DEPTH_MAX else None
+            except Mismatch:
+                converted = None
             return _convert_items(convert_item, values, depth, keys) if converted is None else converted
 
         return convert
@@ -413,7 +420,7 @@ class _Compiler:
         def convert(value: Any, depth: int) -> list[Any]:
             if type(value) is not list and type(value) is not tuple:
                 raise wrong("a list", value, list)
-            return convert_items(value, depth, _INDEXES)
+            return convert_items(value, depth)
 
         return convert
 
@@ -456,7 +463,7 @@ class _Compiler:
         def dump(value: Any, depth: int) -> tuple[Any, ...]:
             if type(value) not in (set, frozenset):
                 raise wrong("a set", value, set, frozenset)
-            return tuple(sorted(convert_list(list(value), depth), key=encode))  # set order varies by process
+            return _sorted(convert_list(list(value), depth))
 
         return (lambda data, depth: hashed(kind, convert_list(data, depth))) if self._is_loading else dump
 
@@ -467,7 +474,7 @@ class _Compiler:
             if type(value) is not dict and not (self._is_loading and isinstance(value, abc.Mapping)):
                 raise wrong("a dict", value, dict)
             try:
-                keys = convert_keys(list(value), depth, _INDEXES)
+                keys = convert_keys(list(value), depth)
             except Mismatch as error:
                 raise type(error)(
                     f"has a key that {error.problem}", is_about_objects=error.is_about_objects
@@ -523,7 +530,7 @@ class _Compiler:
         # Register the function before compiling the fields, because a dataclass may contain itself.
         self._compiled[shape] = load if self._is_loading else dump
         for name, each in shape.fields.items():
-            fields.append((name, each.cls if each.cls in ATOMS else None, self.compile(each)))
+            fields.append((name, each.cls if each.cls in self._unchanged else None, self.compile(each)))
         return self._compiled[shape]
 
     def _typeddict(self, shape: Shape) -> Convert:
@@ -571,30 +578,31 @@ class _Compiler:
 
     def _convert_unannotated(self, value: Any, depth: int) -> Any:
         kind = type(value)
-        if kind in _ATOMS:
+        if kind in self._unchanged:
             return value
         if kind is str:
             return value if value.isascii() else _convert_str(value, depth)
         check_depth(depth)
-        convert, depth = self._convert_unannotated, depth + 1
+        depth += 1
+        if kind is dict:
+            return self._convert_unannotated_dict(value, depth)
         # Inside a tag, cbor2 decodes lists as tuples, and dicts as immutable mappings.
         if kind is list or (self._is_loading and kind is tuple):
-            return list(value) if _ATOMS.issuperset(map(type, value)) else _convert_items(convert, value, depth)
-        if kind is dict or (self._is_loading and isinstance(value, abc.Mapping)):
-            return self._convert_unannotated_dict(value, depth)
+            return self._convert_unannotated_items(value, depth)
         if self._is_loading:
             if (
                 kind is cbor2.CBORTag
                 and value.tag in (_TUPLE_TAG, _SET_TAG)
                 and type(value.value) in (list, tuple)
             ):
-                return hashed(
-                    tuple if value.tag == _TUPLE_TAG else set, _convert_items(convert, value.value, depth)
-                )
+                items = self._convert_unannotated_items(value.value, depth)
+                return tuple(items) if value.tag == _TUPLE_TAG else hashed(set, items)
+            if isinstance(value, abc.Mapping):
+                return self._convert_any_dict(value, depth)
         elif kind is tuple:
-            return cbor2.CBORTag(_TUPLE_TAG, tuple(_convert_items(convert, value, depth)))
+            return cbor2.CBORTag(_TUPLE_TAG, tuple(self._convert_unannotated_items(value, depth)))
         elif kind is set:
-            return cbor2.CBORTag(_SET_TAG, tuple(sorted(_convert_items(convert, value, depth), key=encode)))
+            return cbor2.CBORTag(_SET_TAG, _sorted(self._convert_unannotated_items(value, depth)))
         if kind.__name__ == "ScancodeWrapper":  # a tuple, but no annotation can store it
             raise Mismatch(
                 "is pygame's whole keyboard, which cannot be stored; pick the keys that the game uses, as in "
@@ -606,6 +614,38 @@ class _Compiler:
                 is_about_objects=True,
             )
         raise Mismatch(f"is a {kind.__name__}, which cannot be stored", is_about_objects=True)
+
+    def _convert_unannotated_items(self, items: Iterable[Any], depth: int) -> list[Any]:
+        if self._unchanged.issuperset(map(type, items)):
+            return list(items)
+        return _convert_items(self._convert_unannotated, items, depth)
+
+    def _convert_unannotated_dict(self, value: dict[Any, Any], depth: int) -> Any:
+        """Most dicts have plain strings as keys, so a copy needs only some of its values replaced."""
+        for key in value:
+            if type(key) is not str or not key.isascii():
+                return self._convert_any_dict(value, depth)
+        converted = value.copy()
+        unchanged = self._unchanged
+        try:
+            for key, item in converted.items():
+                if type(item) not in unchanged:
+                    converted[key] = self._convert_unannotated(item, depth)
+        except Mismatch as error:
+            raise error.inside(f"[{key!r:.40}]") from None
+        return converted
+
+
+def _sorted(members: list[Any]) -> tuple[Any, ...]:
+    """Order the plain members of a set by their encodings, because its own order varies by process."""
+    key: Callable[[Any], bytes] = cbor2.dumps
+    if all(type(each) is cbor2.CBORTag and each.tag == _TUPLE_TAG for each in members):
+        key = _encode_untagged  # this gives the same order, and cbor2 is slow to encode a tag
+    return tuple(interruptible.call(sorted, members, key=key))
+
+
+def _encode_untagged(member: cbor2.CBORTag) -> bytes:
+    return cbor2.dumps(member.value)
 
 
 def _stored_choice(choice: Any) -> Any:

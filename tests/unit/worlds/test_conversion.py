@@ -176,7 +176,12 @@ class Unit:
     speed: float
 
 
-def test_the_fast_path_for_small_dataclasses_makes_independent_copies():
+@pytest.fixture
+def always_in_bulk(monkeypatch):
+    monkeypatch.setattr("failover.worlds.annotated.conversion.BULK_MIN", 0)
+
+
+def test_the_fast_path_for_small_dataclasses_makes_independent_copies(always_in_bulk):
     units = {1: Unit("a", 1.5), 2: Unit("b", 2.5)}
     converter = Converter(dict[int, Unit], "state")
     plain = converter.dump(units)
@@ -195,7 +200,7 @@ def test_the_fast_path_for_small_dataclasses_makes_independent_copies():
     ],
     ids=range(4),
 )
-def test_the_fast_path_rejects_what_the_slow_path_rejects(unit, message):
+def test_the_fast_path_rejects_what_the_slow_path_rejects(always_in_bulk, unit, message):
     with pytest.raises(Mismatch) as raised:
         Converter(dict[str, Unit], "state").dump({"good": Unit("a", 1.0), "x": unit})
     assert message in str(raised.value)

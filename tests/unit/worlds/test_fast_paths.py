@@ -1,12 +1,16 @@
-"""Each shortcut of the writer, the reader and the trials has the same result as the general path."""
+"""Each shortcut of the two codecs and the trials has the same result as the general path."""
 
 from collections import OrderedDict, defaultdict, deque
+from dataclasses import dataclass
+from typing import Any
 from unittest.mock import patch
 
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from failover.worlds import Model, World, new_codec
+from failover.worlds.annotated import conversion
+from failover.worlds.annotated.conversion import Converter, decode_untrusted, encode
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import type_codecs
 from failover.worlds.format import Numbering
@@ -120,3 +124,86 @@ def test_a_set_of_tuples_is_stored_in_one_order(members, rng):
     shuffled = list(members)
     rng.shuffle(shuffled)
     assert type_codecs._sorted(shuffled) == type_codecs._sorted(members)
+
+
+class GeneralCompiler(conversion._Compiler):
+    """Converts and checks each value by itself."""
+
+    def __init__(self, *arguments, **options):
+        super().__init__(*arguments, **options)
+        self._unchanged = frozenset(conversion.ATOMS)
+
+    def _convert_unannotated_dict(self, value, depth):
+        return self._convert_any_dict(value, depth)
+
+    def _convert_unannotated_items(self, items, depth):
+        return conversion._convert_items(self._convert_unannotated, items, depth)
+
+
+def outcome(annotation, value):
+    """Return the error, or else the encoding and what it loads as."""
+    converter = Converter(annotation, "state")
+    try:
+        plain = converter.dump(value)
+    except Mismatch as error:
+        return str(error)
+    return encode(plain), converter.copy(plain), converter.load(decode_untrusted(encode(plain)))
+
+
+LEAVES = st.none() | st.booleans() | st.integers() | st.sampled_from([0.5, "a", "é", "\ud800", b"", 1j])
+KEYS = st.sampled_from(["a", "b", "c"]) | LEAVES | st.tuples(LEAVES, LEAVES)
+UNANNOTATED = st.recursive(
+    LEAVES | st.sets(KEYS) | st.sets(st.tuples(st.integers(), st.integers())),
+    lambda inner: st.lists(inner) | st.tuples(inner, inner) | st.dictionaries(KEYS, inner),
+    max_leaves=8,
+)
+GOOD_ROWS = st.lists(st.tuples(st.integers(), st.text("ab")), min_size=6, max_size=8)
+ODD_ROWS = st.lists(st.tuples(LEAVES, LEAVES) | st.lists(LEAVES, max_size=3) | LEAVES, max_size=1)
+ROWS = st.builds(list.__add__, GOOD_ROWS, ODD_ROWS)
+
+
+@dataclass(frozen=True)
+class Item:
+    name: str
+    weight: float
+
+
+@dataclass
+class Unit:
+    suit: zoo.Suit
+    held: Item | None
+    bag: list[Item]
+    path: list[list[int]]
+    notes: dict
+
+
+def rarely(odd, usual):
+    return st.integers(0, 40).flatmap(lambda roll: odd if roll == 20 else usual)
+
+
+ITEMS = st.builds(Item, rarely(LEAVES, st.text("aé", max_size=1)), rarely(LEAVES, st.sampled_from([0.5, 1])))
+UNITS = st.builds(
+    Unit,
+    st.sampled_from(zoo.Suit),
+    st.none() | ITEMS,
+    rarely(LEAVES | st.tuples(ITEMS), st.lists(ITEMS, max_size=3)),
+    st.lists(st.lists(rarely(LEAVES, st.just(1)), max_size=2), max_size=2),
+    st.dictionaries(st.just("a"), rarely(LEAVES, st.just([1]))),
+)
+
+
+@MANY
+@given(
+    st.tuples(st.just(Any), UNANNOTATED)
+    | st.tuples(st.just(list[tuple[int, str]]), ROWS)
+    | st.tuples(st.just(list[Unit]), st.lists(UNITS, min_size=6, max_size=7))
+)
+def test_an_annotated_state_has_the_same_bytes_copies_and_errors(case):
+    fast = outcome(*case)
+    with patch.multiple(
+        conversion,
+        _Compiler=GeneralCompiler,
+        BULK_MIN=10**9,
+        _sorted=lambda members: tuple(sorted(members, key=encode)),
+    ):
+        assert outcome(*case) == fast
