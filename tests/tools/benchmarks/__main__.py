@@ -37,11 +37,13 @@ from tests.tools.benchmarks import (
     room_overhead,
     rooms,
     scale,
+    script_saves,
     shared_link,
     sidecar_load,
     simulator,
     speed,
     start_up,
+    world_costs,
 )
 from tests.tools.benchmarks.bench import Bench, Sizes
 from tests.tools.benchmarks.report import Row
@@ -56,6 +58,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "idle-room": room_overhead.idle_room,
     "small-tick": room_overhead.small_tick,
     "objects": objects.objects,
+    "worlds": world_costs.world_costs,
     "real-time": real_time.real_time,
     "loop": loop.loop,
     "carried": carried.carried,
@@ -65,6 +68,7 @@ BENCHMARKS: dict[str, Callable[[Bench], list[Row]]] = {
     "slow-join": shared_link.slow_join,
     "disk-writes": shared_link.disk_writes,
     "confirmed-move": confirmed_moves.confirmed_moves,
+    "script-saves": script_saves.script_saves,
     "overlay": overlay.overlay,
     "scale": scale.scale,
     "guests": guests.guests,
@@ -102,6 +106,8 @@ COMPARABLE = (
     "slow-join",
     "disk-writes",
     "confirmed-move",
+    "script-saves",
+    "worlds",
     "scale",
     "guests",
     "start-up",

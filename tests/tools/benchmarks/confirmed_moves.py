@@ -13,13 +13,11 @@ import time
 from contextlib import suppress
 from typing import Any
 
-import psutil
-
 from failover.hosting import Hosting, attach
 from tests.system.support.children import Child
 from tests.tools.benchmarks.bench import Bench
 from tests.tools.benchmarks.report import Row, at_most
-from tests.tools.benchmarks.script_players import connect, play, players
+from tests.tools.benchmarks.script_players import connect, cpu_s, play, players
 
 MODULE = "tests.tools.benchmarks.confirmed_moves"
 PLAYERS = 3
@@ -32,9 +30,9 @@ def confirmed_moves(bench: Bench) -> list[Row]:
     bench.say("confirmed-move: three players")
     with players(bench, MODULE, PLAYERS) as everyone:
         _make_moves(everyone, 1.0)
-        before = [_cpu_s(each) for each in everyone]
+        before = [cpu_s(each) for each in everyone]
         took_ms = _make_moves(everyone, bench.sizes.paced_s)
-        used_s = [_cpu_s(each) - earlier for each, earlier in zip(everyone, before, strict=True)]
+        used_s = [cpu_s(each) - earlier for each, earlier in zip(everyone, before, strict=True)]
     host_ms, *others_ms = (1000 * each / len(took_ms) for each in used_s)
     name = "server script, confirmed move"
     return [
@@ -51,12 +49,6 @@ def _make_moves(everyone: list[Child], seconds: float) -> list[float]:
         for turn, player in enumerate(everyone)
     }
     return [ms for player, number in requests.items() for ms in player.wait(number)["took_ms"]]
-
-
-def _cpu_s(player: Child) -> float:
-    process = psutil.Process(player.pid)
-    times = [each.cpu_times() for each in (process, *process.children(recursive=True))]
-    return sum(each.user + each.system for each in times)
 
 
 class Entity:

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+import psutil
+
 from failover.hosting import Hosting, share_hosting
 from tests.support.waiting import wait_for
 from tests.system.support.children import Child
@@ -45,6 +47,13 @@ def play(module: str, operations: dict[str, Operation], name: str, folder: str, 
             number = request.pop("number")
             result = operations[request.pop("do")](hosting, **request)
             print(json.dumps({"number": number, **result}), flush=True)
+
+
+def cpu_s(player: Child) -> float:
+    """Return the CPU time of all of a player's processes."""
+    process = psutil.Process(player.pid)
+    times = [each.cpu_times() for each in (process, *process.children(recursive=True))]
+    return sum(each.user + each.system for each in times)
 
 
 def connect(address: tuple[str, int]) -> socket.socket:
