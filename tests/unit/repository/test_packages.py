@@ -23,8 +23,8 @@ ORDERS = {
     "failover.http": "client_stream messages request_reader site routing connection connection_limiter server"
     " member_api",
     "failover.worlds": "failures annotated notices declarations format catalog model constants graph advice"
-    " environment static codec annotated_codec graph_codec opaque_codec observer working_copy live_world checks"
-    " __init__",
+    " environment static codec annotated_codec graph_codec opaque_codec observer trials working_copy"
+    " live_world checks __init__",
     "failover.rooms": "game events threads reply codes protocol rules stream player room"
     " host legacy machine guests progress_mark salvage saved session tryout_folder tryout opening"
     " own_server local __init__",
