@@ -77,6 +77,11 @@ def _fill_dict(value: Any, items: Iterable[Any]) -> None:
     dict.update(value, _pairs(items))
 
 
+def _ordered_dict_items(value: Any) -> list[Any]:
+    """Iteration looks up each key, and never ends if one has been changed to equal an earlier one."""
+    return list(chain.from_iterable(islice(OrderedDict.items(value), dict.__len__(value))))
+
+
 def _fill_ordered_dict(value: Any, items: Iterable[Any]) -> None:
     OrderedDict.clear(value)
     for key, item in _pairs(items):
@@ -188,7 +193,7 @@ CONTAINERS = (
     TypeCodec(
         "OrderedDict",
         OrderedDict,
-        lambda value: list(chain.from_iterable(OrderedDict.items(value))),
+        _ordered_dict_items,
         fill=_fill_ordered_dict,
         keys=_EVEN,
     ),

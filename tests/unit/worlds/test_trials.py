@@ -8,7 +8,7 @@ from failover.worlds.annotated.shapes import Mismatch
 from tests.unit.rooms.support.graphs import module_of
 
 SOURCE = """
-    from collections import defaultdict
+    from collections import OrderedDict, defaultdict
     from dataclasses import dataclass
 
     rebuilt = []
@@ -155,6 +155,7 @@ def test_keys_that_reach_the_whole_world_do_not_rebuild_it(model, start):
     [
         ("[Share(1)]", "part[0].parts = 0", "ZeroDivisionError"),
         ("dict.fromkeys([Key(1), Key(2)])", "next(iter(part)).name = 2", "keys have become equal"),
+        ("OrderedDict.fromkeys(map(Key, range(3)))", "[*part][1].name = 0", "keys have become equal"),
         ("{Key(1): 1}", "next(iter(part)).name = []", "unhashable"),
         ("dict.fromkeys([Hex(1), Hex(2)])", "vars(next(iter(part)))['q'] = 2", "keys have become equal"),
         ("[()]", "exec('part[0] = (part[0],);' * 40)", "nested more than"),
