@@ -13,8 +13,9 @@ import struct
 import sys
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
@@ -22,7 +23,6 @@ import trio
 
 from failover import BecomeHost, Epoch, HostChanged, NetSettings, Settings, StopHost
 from failover.hosting import attach, share_hosting
-from failover.hosting.loopback import waiting_datagrams
 from failover.net.addresses import Address
 from failover.net.diagnostics.faulty_transport import FaultyTransport
 from failover.net.sockets import UdpTransport
@@ -289,7 +289,7 @@ class ScriptPlayer:
     def frame(self, value: int) -> World | None:
         self._hosting.poll()
         self._socket.sendto(INPUT.pack(self._seat, value), self._hosting.address)
-        for data, _ in waiting_datagrams(self._socket):
+        for data, _ in _waiting_datagrams(self._socket):
             self._state = data
         return pickle.loads(self._state) if self._state else None  # from this benchmark's server
 
@@ -303,7 +303,7 @@ def _serve_script() -> None:
     began = time.monotonic() - world.ticks / RATE
     while True:
         time.sleep(max(0.0, began + world.ticks / RATE - time.monotonic()))
-        for data, client in waiting_datagrams(udp):
+        for data, client in _waiting_datagrams(udp):
             seat, value = INPUT.unpack(data)
             inputs[seat] = value
             clients.add(client)
@@ -312,6 +312,13 @@ def _serve_script() -> None:
         for client in clients:
             udp.sendto(state, client)
         host.save_if_due(world)
+
+
+def _waiting_datagrams(udp: socket.socket) -> Iterator[tuple[bytes, tuple[str, int]]]:
+    """The library's own function is private, so a baseline may lack it."""
+    with suppress(OSError):  # none is left
+        while True:
+            yield udp.recvfrom(65_536)
 
 
 def _open_udp(address: tuple[str, int]) -> socket.socket:
