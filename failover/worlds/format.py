@@ -124,7 +124,8 @@ def encode_tables(tables: Tables) -> bytes:
     if may_be_large and (integers := _take_large_integers(tables.values)):
         values = encode(tables.values)
     version = 2 if tables.has_variables else 1
-    data = encode([LINK, version, encode(tables.forms), encode(tables.links), encode(integers), values])
+    plain_tables = map(cbor2.dumps, (tables.forms, tables.links, integers))  # these cannot hide a Ctrl+C
+    data = encode([LINK, version, *plain_tables, values])
     _check_size(data)
     if len(tables.forms) > FORMS_MAX:
         raise Mismatch(f"has more than {FORMS_MAX:,} different constants, classes and sets of attribute names")

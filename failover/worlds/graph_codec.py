@@ -208,11 +208,12 @@ class GraphCodec(WorldCodec):
         """Decode what this program has just written. Raises Mismatch if a slower computer might be unable to."""
         return self.read(data, TRIAL_TIME_SHARE, static=static, cache=cache)
 
-    def encodes_alike(self, data: bytes) -> bool:
-        """Return whether a world's loaded objects are certain to encode to the same bytes. Raises Mismatch."""
-        if self.variables or self.catalog.statics:
+    def encodes_alike(self, loaded: Loaded) -> bool:
+        """Return whether a world that has just loaded is certain to encode to the same bytes."""
+        if self.variables or self.catalog.statics or loaded.static:
             return False
-        forms = self._forms_of(SavedWorld(data, self.shape))
+        meanings = [resolve_untrusted(self.catalog, each, None) for each in loaded.numbering.codes]
+        forms = [each for each in meanings if isinstance(each, Form)]
         return all(
             form.kind.codec_name in _EXACT_CODECS
             and form.stored == (*form.kind.tuple_fields, *form.names)

@@ -64,7 +64,7 @@ class LiveWorld:
         self._numbering = loaded.numbering
         self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
         self._latest = data
-        if not self._codec.encodes_alike(data):
+        if not self._codec.encodes_alike(loaded):
             with suppress(Mismatch):  # the next save reports this
                 self._latest = self._write(self._world_of(world.state)).data
         self._latest_stored = data

@@ -40,11 +40,16 @@ class Trials:
 
     def check(self, written: Written) -> None:
         """Raise Mismatch if the next host could not load a world. Its objects must not have changed since."""
-        if sum(len(each.objects) for each in written.sections) >= self._next_size:
+        size = 0
+        new_forms: set[bytes] = set()
+        is_delicate = False
+        for section in written.sections:
+            size += len(section.objects)
+            new_forms |= section.examples.keys() - self._loaded_forms
+            is_delicate |= bool(section.delicate)
+        if size >= self._next_size:
             self.record(self.load(written.data))
-            return
-        new_forms = {form for each in written.sections for form in each.examples} - self._loaded_forms
-        if new_forms or any(each.delicate for each in written.sections):
+        elif new_forms or is_delicate:
             self._check_part(written, new_forms)
             self._loaded_forms |= new_forms
 

@@ -63,9 +63,11 @@ class KeyTypes:
     def have_records(self, keys: Sequence[Any]) -> bool:
         """Return whether any of these simple keys is or holds a record. Editing its class can make two equal."""
         others = set(map(type, keys)) - self.scalars
+        if not others or not self._records:
+            return False
         if not self._records.keys().isdisjoint(others):
             return True
-        return bool(self._records) and not self.scalars.issuperset(map(type, self._parts(keys, others)))
+        return not self.scalars.issuperset(map(type, self._parts(keys, others)))
 
     def _parts(self, keys: Collection[Any], wanted: set[type]) -> Iterable[Any]:
         """Return the items and the fields of the keys that have the `wanted` types."""

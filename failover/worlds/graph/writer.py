@@ -220,7 +220,10 @@ class _RowWriter:
                     self._append_row(rows, value)
             except Exception as error:
                 self._skip(error)
-        self._inspect_together(tuples, dicts)
+        if tuples:
+            self._inspect_tuples(tuples)
+        if dicts:
+            self._inspect_dicts(dicts)
         return rows
 
     def _append_row(self, rows: list[Any], value: Any) -> None:
@@ -253,9 +256,11 @@ class _RowWriter:
         if codec.keys or codec.nests_unsafely or codec.is_custom:
             self._inspect(value, codec, items)
 
-    def _inspect_together(self, tuples: list[tuple[Any, ...]], dicts: list[dict[Any, Any]]) -> None:
+    def _inspect_tuples(self, tuples: list[tuple[Any, ...]]) -> None:
         if not ATOMS.issuperset(map(type, chain.from_iterable(tuples))):
             self.immutable.update((id(each), each) for each in tuples if not ATOMS.issuperset(map(type, each)))
+
+    def _inspect_dicts(self, dicts: list[dict[Any, Any]]) -> None:
         scalars = self._catalog.key_types.scalars
         if not scalars.issuperset(map(type, chain.from_iterable(dicts))):
             codec = self._catalog.codecs[dict]

@@ -115,7 +115,7 @@ def test_a_partial_trial_refuses_exactly_the_worlds_that_do_not_load(graph, chan
 def test_a_world_that_is_not_encoded_after_loading_would_encode_to_the_same_bytes(graph):
     data = CODEC.write(World(graph), Numbering()).data
     loaded = CODEC.read(data)
-    if CODEC.encodes_alike(data):
+    if CODEC.encodes_alike(loaded):
         assert CODEC.write(World(loaded.state), loaded.numbering).data == data
 
 
