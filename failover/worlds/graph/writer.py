@@ -220,10 +220,8 @@ class _RowWriter:
                     self._append_row(rows, value)
             except Exception as error:
                 self._skip(error)
-        if tuples:
-            self._inspect_tuples(tuples)
-        if dicts:
-            self._inspect_dicts(dicts)
+        self._inspect_tuples(tuples)
+        self._inspect_dicts(dicts)
         return rows
 
     def _append_row(self, rows: list[Any], value: Any) -> None:
@@ -257,12 +255,12 @@ class _RowWriter:
             self._inspect(value, codec, items)
 
     def _inspect_tuples(self, tuples: list[tuple[Any, ...]]) -> None:
-        if not ATOMS.issuperset(map(type, chain.from_iterable(tuples))):
+        if tuples and not ATOMS.issuperset(map(type, chain.from_iterable(tuples))):
             self.immutable.update((id(each), each) for each in tuples if not ATOMS.issuperset(map(type, each)))
 
     def _inspect_dicts(self, dicts: list[dict[Any, Any]]) -> None:
         scalars = self._catalog.key_types.scalars
-        if not scalars.issuperset(map(type, chain.from_iterable(dicts))):
+        if dicts and not scalars.issuperset(map(type, chain.from_iterable(dicts))):
             codec = self._catalog.codecs[dict]
             for each in dicts:
                 if not scalars.issuperset(map(type, each)):
