@@ -99,6 +99,9 @@ class WindowScreens:
         prompt = self._hosting.prompt
         urgent = prompt if prompt is not None and prompt.is_urgent else None
         situation = urgent and (urgent.choices, self._hosting.has_ended or self._hosting.is_closed)
+        is_lobby = isinstance(self._hosting.intermission, Lobby)
+        if is_lobby and urgent and all(each.name == "start" for each in urgent.choices):
+            situation = None  # the player has just used this window, and may be pasting the code into another
         now = time.monotonic()
         if situation != self._situation:
             self._situation = situation
@@ -106,7 +109,7 @@ class WindowScreens:
         if now >= self._raise_at:
             self._raise_at = math.inf
             self._window.raise_to_front()
-        if client is not None and isinstance(self._hosting.intermission, Lobby):
+        if client is not None and is_lobby:
             client.permit(Permission.NOTHING)
         elif client is not None:
             client.permit(Permission.CONTINUE if urgent and urgent.choices else Permission.RUN)
