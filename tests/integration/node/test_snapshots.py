@@ -1,7 +1,6 @@
 """Tests taking, storing, transferring and restoring snapshots, with every command applied exactly once."""
 
 import errno
-import io
 from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
@@ -201,7 +200,8 @@ async def test_a_received_snapshot_supersedes_one_that_is_still_being_taken() ->
     async with member(create=True, storage=storage, settings=SOON) as alone:
         await fill_log(alone)
         received = storage.snapshot_meta()
-        content = io.BytesIO(b"".join(storage.read_snapshot()))
+        content = snapshots.Spool(storage)
+        content.writelines(storage.read_snapshot())
         with patch.object(
             alone._parts.replica, "snapshot", return_value=iter([bytes(snapshots.CHUNK_SIZE)] * 100)
         ) as taken:

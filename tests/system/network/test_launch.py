@@ -170,6 +170,8 @@ def start_in_terminal(lan, tmp_path, relaxed_timing):
             command = (*lan.inside(computer or NAMES.index(name))[:4], sys.executable, play)
             terminal = stack.enter_context(Terminal(*command, env=environment))
             terminal.press(f"{name}\n{code}\n")
+            if stays_in_lobby or not code:
+                terminal.expect("Until the match starts")  # what is typed before this frame is discarded
             if stays_in_lobby:
                 terminal.next_line("In the lobby")
                 return terminal

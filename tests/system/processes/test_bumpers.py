@@ -3,12 +3,15 @@
 import json
 import os
 import shutil
+import subprocess
 from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
 
 from tests.support import readme
+from tests.support.paths import ROOT
+from tests.support.releases import PREVIOUS
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_windows import PROGRAMS, ExampleWindow
 from tests.system.support.ports import free_ports
@@ -90,6 +93,18 @@ def test_a_guide_program_plays_on_when_the_host_of_two_is_killed(start, observer
         ada.click("Ready")
         ada.hides("Lobby")
     ben.join("Ben", code)
+    play_through_a_kill(observer, ada, ben)
+
+
+@pytest.mark.usefixtures("released")
+@pytest.mark.parametrize("release", [PREVIOUS])
+def test_the_previous_releases_network_plays_on_when_the_host_of_two_is_killed(start, observer, tmp_path, release):
+    script = save_beside_the_example(tmp_path, readme.OWN_SERVER)
+    source = f"{release}:docs/examples/bumpers/socket_network.py"
+    script.with_name("socket_network.py").write_bytes(subprocess.check_output(["git", "show", source], cwd=ROOT))
+    ada = start("Ada", script)
+    ben = start("Ben", script)
+    ben.join("Ben", ada.host("Ada"))
     play_through_a_kill(observer, ada, ben)
 
 

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.paths import ROOT
+from tests.support.readme import released_blocks
+from tests.support.releases import PREVIOUS
 from tests.support.tiers import long
 from tests.support.waiting import wait_for
 from tests.system.processes.support.example_runner import Terminals
@@ -36,9 +38,15 @@ def host_of_pair(game, observer):
     return numbers[observer.wait_for_pair(numbers).pid]
 
 
-def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_is_killed(tmp_path, observer):
+@pytest.mark.parametrize("release", [None, PREVIOUS])
+def test_the_first_program_waits_for_its_port_and_keeps_the_gold_when_the_host_is_killed(
+    tmp_path, observer, request, release
+):
+    if release:
+        request.getfixturevalue("released")
+    gold = released_blocks(release, "docs/hosting/in-process.md")[0] if release else GOLD
     (port,) = free_ports(1)
-    (tmp_path / "gold.py").write_text(GOLD.replace("5555", str(port)), encoding="utf-8")
+    (tmp_path / "gold.py").write_text(gold.replace("5555", str(port)), encoding="utf-8")
     with closing(Terminals(tmp_path / "gold.py")) as game:
         with socket.socket(type=socket.SOCK_DGRAM) as other_program:
             other_program.bind(("127.0.0.1", port))

@@ -89,6 +89,9 @@ def test_every_sample_of_the_previous_manual_is_still_in_the_manual(release):
     samples = [(page, sample) for page in pages for sample in released_blocks(release, page)]
     assert len(samples) > 50
     assert [page for page, sample in samples if sample not in blocks(page)] == [
+        "docs/hosting/in-process.md",  # `gold.py`, which test_hosting_guide.py runs
         "docs/hosting/server-script.md",  # `join`, which test_script_guide.py runs
     ]
-    assert git("diff", "--name-only", "--diff-filter=DM", release, "--", "docs/examples", ":!*.md") == []
+    assert git("diff", "--name-only", "--diff-filter=DM", release, "--", "docs/examples", ":!*.md") == [
+        "docs/examples/bumpers/socket_network.py",  # which test_bumpers.py runs
+    ]
