@@ -44,7 +44,7 @@ log = player_logger()
 
 TRIAL_TIME_SHARE = 0.25
 """The host must load a state in this share of the time limit, so that slower computers can load it too."""
-_EXACT_CODECS = frozenset(("", "list", "dict", "tuple", "namedtuple", "OrderedDict", "defaultdict", "deque"))
+_EXACT_CODECS = {"", "list", "dict", "tuple", "namedtuple", "OrderedDict", "defaultdict", "deque", "numpy.ndarray"}
 """Loading cannot reorder or alter the items of these."""
 
 

@@ -47,7 +47,7 @@ class Assembly:
 
     Args:
         objects: The object or the placeholder for each row. The placeholders are replaced.
-        nodes: The incomplete objects, by row. For `build_delicate`, the complete plain ones must be there too.
+        nodes: The incomplete objects, by row. For `build_delicate`, also the complete ones with links.
         contents: The stored values of each row.
     """
 

@@ -299,7 +299,7 @@ class _Reader:
         assembly.build_simple()
         if assembly.has_delicate:  # their order depends on the whole graph
             for row in set(self._plain_rows) - nodes.keys():
-                self._new_node(row).is_built = True
+                self._record_links(row)
             assembly.build_delicate(self._static_weights)
         assembly.check_complete()
         return assembly
@@ -328,6 +328,8 @@ class _Reader:
 
     def _complete_hashed(self, containers: list[tuple[int, list[Any]]]) -> list[int]:
         """Fill plain dicts and sets, and return the rows of those that need a node instead."""
+        if not containers:
+            return []
         objects = self._objects
         forms: list[Any] = self._rows.forms
         keys = [items[forms[row].codec.keys] for row, items in containers]
@@ -353,8 +355,19 @@ class _Reader:
     def _link_node(self, node: Node) -> None:
         values = self._rows.cut(self._linked, node.row)
         node.values = values if node.form.is_verbatim else self._arrange(node.form, values)
-        targets = self._rows.cut(self._linked_rows, node.row)
-        node.targets = {at: row for at, row in enumerate(targets) if row is not None}
+        node.targets = self._targets_of(node.row)
+
+    def _record_links(self, row: int) -> None:
+        """Give a complete object a node, unless it refers to no other."""
+        form = self._rows.forms[row]
+        if form is not None and (targets := self._targets_of(row)):
+            node = self._nodes[row] = Node(row, form)
+            node.targets = targets
+            node.is_built = True
+
+    def _targets_of(self, row: int) -> dict[int, int]:
+        targets = self._rows.cut(self._linked_rows, row)
+        return {at: target for at, target in enumerate(targets) if target is not None}
 
     @cached_property
     def _linked_rows(self) -> list[int | None]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from typing import Any
 from unittest.mock import patch
 
-from hypothesis import given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from failover.worlds import Model, World, new_codec
@@ -20,7 +20,7 @@ from tests.simulation.fuzz.targets.objects import mutated
 from tests.support.tiers import examples
 from tests.unit.rooms.support import zoo
 from tests.unit.rooms.support.graph_strategies import FROM_TWO, MUTABLE, PICK, graphs
-from tests.unit.rooms.support.graphs import CATALOG, ENTRIES, assert_same_graph, dump
+from tests.unit.rooms.support.graphs import CATALOG, ENTRIES, assert_same_graph, dump, foreign_values
 
 CODEC = new_codec(Model("attach", entries=ENTRIES, is_live=True))
 WITH_ADAPTERS = (*MUTABLE, *FROM_TWO, *FROM_TWO, set, dict, lambda first, _: zoo.Box(first))
@@ -112,6 +112,7 @@ def test_a_partial_trial_refuses_exactly_the_worlds_that_do_not_load(graph, chan
 @given(
     graphs((list, dict, deque, OrderedDict, defaultdict, zoo.Plain, zoo.Slotted, set, *FROM_TWO[::2], zoo.Frozen))
 )
+@example([each for each in foreign_values() if type(each).__name__ == "ndarray"])
 def test_a_world_that_is_not_encoded_after_loading_would_encode_to_the_same_bytes(graph):
     data = CODEC.write(World(graph), Numbering()).data
     loaded = CODEC.read(data)
