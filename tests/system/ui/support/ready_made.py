@@ -104,8 +104,9 @@ class ScreensWindow(Window):
         def has_started() -> bool:
             for line in self.lines:
                 if line.text == "Start the match":
-                    self.display.run("xdotool", "windowactivate", self.id)
-                    self.click_at(line.x, line.y)
+                    if line.is_clickable:  # an early click would keep a new button disabled
+                        self.display.run("xdotool", "windowactivate", self.id)
+                        self.click_at(line.x, line.y)
                     return False
             return True
 
