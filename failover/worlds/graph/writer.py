@@ -193,6 +193,9 @@ class _RowWriter:
         rows: list[Any] = []
         dicts = []
         tuples = []
+        last_class = None
+        last_names: list[str] = []
+        last_code = 0
         for key, value in objects.items():
             cls = type(value)
             try:
@@ -202,6 +205,9 @@ class _RowWriter:
                     rows.append(self.codes[named[key]])
                 elif key in static_rows:
                     rows += self.codes[STATIC_ROW], static_rows[key]
+                elif cls is last_class and [*(fields := value.__dict__)] == last_names:
+                    rows.append(last_code)
+                    rows += fields.values()
                 elif cls in container_codes and len(value) < _SHORT:
                     if cls is tuple:
                         tuples.append(value)
@@ -214,7 +220,9 @@ class _RowWriter:
                     rows += container_codes[cls], len(items)
                     rows += items
                 elif (latest := instance_codes.get(cls)) and [*(fields := value.__dict__)] == latest[0]:
-                    rows.append(latest[1])
+                    last_class = cls
+                    last_names, last_code = latest
+                    rows.append(last_code)
                     rows += fields.values()
                 else:
                     self._append_row(rows, value)
