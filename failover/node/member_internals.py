@@ -97,6 +97,10 @@ class MemberInternals:
         """Set `JoinApproval.on_unsuitable`."""
         self._parts.approval.on_unsuitable = on_refused
 
+    def guard_snapshots(self, may_store: Callable[[Any], bool]) -> None:
+        """Set `Snapshots.may_store`."""
+        self._parts.snapshots.may_store = may_store
+
     def mark_ended(self, has_ended: bool) -> None:
         """Set `GenerationMeetings.has_ended`."""
         self._parts.meetings.has_ended = has_ended

@@ -158,7 +158,7 @@ class RoomMachine:
         self.room = decode_room_untrusted(encoded, self._converter)
         self._encoded = encoded
         self._events.on_change(before, self.room, self._index)
-        if before.types != self.room.types and (paths := dropped_by_host(self._schema, before, self.room)):
+        if paths := dropped_by_host(self._schema, before, self.room):
             self._last_drop = Drop(self._index, paths, {each.id for each in before.people})
         if before.guests and not self.room.guest_code:  # a kick clears the code
             kicked = [each for each in before.people if each.is_guest and self.room.find(each.id) is None]

@@ -137,7 +137,7 @@ class Summary:
     droppable: str = ""
     """The `state_digest` of a state that has been archived, and from which an edit may thus drop values."""
     reported_drop: int = 0
-    """The index of a `RoomView.last_drop` that needs no further report."""
+    """The index of the latest `Drop` that needs no further report."""
 
     @property
     def has_ended(self) -> bool:

@@ -265,6 +265,13 @@ class Snapshots:
         A received snapshot supersedes a snapshot that this member is taking itself. The task that stores the local
         snapshot therefore aborts if this count changes.
         """
+        self.may_store: Callable[[object], bool] = lambda replaced: True
+        """Called just before a snapshot replaces the stored history.
+
+        For a snapshot from the leader, the state machine is already restored, and the argument is its previous
+        view. Otherwise it is None. After returning False, the caller must close the member, because it then never
+        completes that snapshot or a later one.
+        """
         self.watch = ChunkTimer(self._loop.clock)
         self._copying = trio.Lock()
         self._copy: _Copy | None = None
@@ -431,13 +438,15 @@ class Snapshots:
         data.
         """
 
-        def restore() -> None:
+        def restore() -> object:
+            replaced = self._replica.view
             chunks = self._loop.interleave(_read_untrusted(file))
             self._replica.restore(meta.last_index, filter(None, chunks))
+            return replaced
 
         try:
             steps = _blocks(_read_untrusted(file), self._loop.clock)
-            await self._store(meta, steps, replaces_log=True, before_commit=restore)
+            await self._store(meta, steps, replaces_log=True, restore=restore)
         except MalformedBytes as error:
             self._report_unreadable(error)
             self._loop.command(partial(Core.on_snapshot_installed, succeeded=False))
@@ -482,12 +491,13 @@ class Snapshots:
         *,
         replaces_log: bool,
         should_abort: Callable[[], bool] = lambda: False,
-        before_commit: Callable[[], None] = lambda: None,
+        restore: Callable[[], object] = lambda: None,
     ) -> bool:
         """Store a snapshot one step at a time. Return False if it was aborted in favor of a newer snapshot.
 
         Each item in `steps` is either a write job or None. For None, this method yields to the main loop. If
-        `steps` or `before_commit` raises, the exception propagates and the previously stored snapshot is kept.
+        `steps` or `restore` raises, the exception propagates and the previously stored snapshot is kept. The
+        result of `restore` is passed to `may_store`.
         """
         async with self._storing:
             writer = await self._on_disk(self._storage.snapshot_writer)
@@ -500,10 +510,13 @@ class Snapshots:
                         await trio.lowlevel.checkpoint()
                     else:
                         await self._on_disk(partial(step, writer))
-                before_commit()
+                replaced = restore()
             except Exception:
                 await self._on_disk(writer.abandon)
                 raise
+            if not self.may_store(replaced):
+                await self._on_disk(writer.abandon)
+                await trio.sleep_forever()
             await self._on_disk(partial(writer.finish, meta, replaces_log=replaces_log))
             return True
 

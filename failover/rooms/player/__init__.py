@@ -11,6 +11,7 @@
     pacing.py         evens out the arrival of a loop's states
     lag.py            reports a link that is too slow for a loop
     fit.py            checks that this program's rules can read each state
+    drops.py          notices that a host has dropped values which this computer still stores
     publisher.py      publishes the latest state to other threads
     live.py           exchanges the players' live values
     connectivity.py   pauses, splits and host migrations

@@ -30,6 +30,7 @@ from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.copies import Copies
 from failover.rooms.player.crash_warning import CrashWarning
+from failover.rooms.player.drops import DropWatch
 from failover.rooms.player.guest_url import GuestUrl
 from failover.rooms.player.invitation import RoomInvitation
 from failover.rooms.player.lag import report_lag
@@ -45,7 +46,7 @@ from failover.rooms.protocol.event_log import Inbox
 from failover.rooms.protocol.play import count_discarded
 from failover.rooms.protocol.streamed import StreamedState, StreamedStates, parse_streamed_untrusted
 from failover.rooms.protocol.versions import OWN_SERVER_SUFFIX, PROTOCOL_VERSION
-from failover.rooms.protocol.view import RoomView
+from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import Schema
 from failover.rooms.stream.receiver import StateReceiver
@@ -105,6 +106,7 @@ class Link:
         self.invitation = RoomInvitation(schema.game, schema.noun, self.notifier)
         self.guest_url = GuestUrl(self.notifier)
         self.seat_requests = SeatRequests()
+        self.drops = DropWatch(schema)
         self.call_counts: Counter[str] = Counter()
         """How often this player's hosts have called each method of the game."""
         self.prepare_handover: Callable[[Player], Awaitable[None]] | None = None
@@ -116,8 +118,6 @@ class Link:
         """See `Summary.former_key`. `Arrival` sets this too."""
         self.droppable = ""
         """See `Summary.droppable`. `Arrival` sets this too."""
-        self.reported_drop = 0
-        """See `Summary.reported_drop`. `Arrival` sets this too."""
         self._plays = plays
         self._refusals: deque[PlayerRefused] = deque(maxlen=REFUSALS_MAX)
         """The latest refusals. They are compared by name, because each attempt has a new key."""
@@ -168,9 +168,12 @@ class Link:
         self._member = member
         self.id = member.id
         self._run += 1
+        if self._run > 1:  # the member has joined another copy of the game
+            self.drops.saved = None
         self._stored_index = member.status().durable_index
         self.connectivity.on_opened(member)
         MemberInternals(member).watch_refusals(self.on_refused)
+        MemberInternals(member).guard_snapshots(self._may_store_snapshot)
 
     async def run(self) -> None:
         """Enter the room and play. Returns if the member has stopped, or if there is a `misfit`."""
@@ -272,6 +275,7 @@ class Link:
 
     async def _play(self) -> NoReturn:
         view = self._member.state
+        self.drops.saved = None
         arrival_match = view.room.match if self.publisher.latest is None else 0
         self.connectivity.set_ending(view.room.ending)
         self.inbox.follow(view.events, view.room, self.id, self._stored_index)
@@ -306,24 +310,34 @@ class Link:
             self.inbox.kicked.add(guest.id)
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
+        if drop := self.drops.find_in_log(self._member, self._stored_index):
+            self._on_drop(drop)
+            return
         try:
-            self._check_nothing_dropped()
             self.publisher.publish(room, self._run, self.streamed.shown_over(room))
         except WrongVersion as error:
             self.on_misfit(error)
 
-    def _check_nothing_dropped(self) -> None:
-        """Stop while the log still holds the values that a host has dropped, so that they can be archived."""
-        drop = self._member.state.last_drop
-        if drop is None or drop.index == self.reported_drop or self.id not in drop.people:
-            return
-        if MemberInternals(self._member).log_status().snapshot_index < drop.index:
+    def _may_store_snapshot(self, replaced: RoomView | None) -> bool:
+        if replaced is None:
+            drop = self.drops.find_in_log(self._member, self._stored_index)
+        else:
+            drop = self.drops.find_in_snapshot(self._member, self._stored_index, replaced)
+        if drop is not None:
+            self._on_drop(drop)
+        return self.intact_index is None
+
+    def _on_drop(self, drop: Drop) -> None:
+        """Stop while the storage still holds the values that a host has dropped, so that they can be archived."""
+        if self.intact_index is None:
             self.intact_index = drop.index - 1
-            raise WrongVersion(
+        self.on_misfit(
+            WrongVersion(
                 f"The players' copies of the game differ, and the host's has dropped {', '.join(drop.paths)}. The "
                 "game from before that is among this computer's saved games. Install the same release on every "
                 "computer. Then continue that copy, or this one without those values."
             )
+        )
 
     async def _run_task(self, name: str, task: MemberTask, reply: Reply[None]) -> None:
         try:

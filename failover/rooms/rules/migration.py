@@ -174,7 +174,7 @@ def dropped_by_host(schema: Schema, before: RoomState, after: RoomState) -> list
 
     The host then has failover 0.7.0, or has taken an older copy of the game for an edit.
     """
-    if (before.version, before.match) != (after.version, after.match):
+    if before.types == after.types or (before.version, before.match) != (after.version, after.match):
         return []
     parts = [("state", schema.codec.layout, before.game, after.game)]
     if schema.lobby is not None:

@@ -251,9 +251,10 @@ class Arrival:
             if resumption is not None:
                 summary = resumption.accept(path, summary)
             self._link.droppable = summary.droppable
-            self._link.reported_drop = summary.reported_drop
+            self._link.drops.reported_index = summary.reported_drop
             progress_mark.clear(path)
             member = await open_room_member(self._stack, self._options, self._link, path, ticket)
+            self._link.drops.saved = resumption.view if resumption else None
         except StorageInUse as error:
             raise StorageInUse(
                 f"This {self._noun} is already open on this computer, as {summary.name}. Switch to that game, "

@@ -30,7 +30,8 @@ class Resumption:
     """A saved state, and what this program's types would lose of it. Raises WrongVersion for a likely rename."""
 
     def __init__(self, options: RoomOptions, summary: Summary | None, checked: Checked) -> None:
-        room = checked.room
+        self.view = checked.view
+        room = checked.view.room
         loss = checked.loss
         self._options = options
         self._room = room
@@ -42,7 +43,8 @@ class Resumption:
         computers = sum(not each.is_guest for each in room.people)
         has_new_types = may_be_edit and (bool(last_types) or computers <= 1)
         self._is_edit = self._is_archived or has_new_types or room.version < options.schema.game.version
-        self._earlier_drop = checked.drop_index if may_be_edit else None
+        drop_index = self.view.last_drop.index if self.view.last_drop else 0
+        self._earlier_drop = drop_index if may_be_edit else None
         """A field that this program has only just gained, or regained, was not dropped from its game."""
         if loss.rename and may_be_edit:
             raise WrongVersion(loss.rename)

@@ -9,8 +9,8 @@ from failover.logs import player_logger
 from failover.node.recovery.replay import replay_storage
 from failover.rooms import saved
 from failover.rooms.machine import RoomMachine
-from failover.rooms.protocol.state import RoomState
 from failover.rooms.protocol.versions import CHANGES_VERSION
+from failover.rooms.protocol.view import RoomView
 from failover.rooms.rules.migration import find_loss
 from failover.rooms.rules.model import saved_world
 from failover.rooms.rules.schema import Schema
@@ -22,12 +22,10 @@ log = player_logger()
 class Checked(NamedTuple):
     """A saved room's state."""
 
-    room: RoomState
+    view: RoomView
     world: SavedWorld | None
     """None before the first match."""
     loss: Loss
-    drop_index: int
-    """The index of `RoomView.last_drop`, or 0."""
 
 
 def check_saved(
@@ -58,8 +56,7 @@ def check_saved(
     if is_replayed:
         _back_up(path, machine.legacy.rejections)
     world = saved_world(machine.room, is_from_peer=is_from_peer) if machine.room.match else None
-    drop = machine.view().last_drop
-    return Checked(machine.room, world, loss, drop.index if drop else 0)
+    return Checked(machine.view(), world, loss)
 
 
 def _unplayable(problem: str) -> WrongVersion:

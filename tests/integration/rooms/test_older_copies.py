@@ -6,8 +6,9 @@ from dataclasses import replace
 import pytest
 import trio
 
-from failover import StorageFailed, WrongVersion
+from failover import Settings, StorageFailed, Timing, WrongVersion
 from failover.rooms import RoomClosed, saved, saved_rooms, tick, timer, transient
+from failover.rooms.session.save_slot import SaveSlot
 from tests.integration.rooms.support.players import Laptop
 from tests.unit.rooms.support.graphs import game_of, module_of
 
@@ -28,6 +29,8 @@ class World:
 """
 PLAY = "world.gold += 50; world.bag += ['key', 'key']; world.mines[Hex(1, 2)] = 3"
 NO_GOLD = "    gold: int = 0\n"
+NO_LOG = Settings(timing=Timing(snapshot_entries=1, kept_entries=0))
+"""A member with these settings replaces its log with a snapshot as soon as it can."""
 
 
 @pytest.fixture
@@ -61,9 +64,9 @@ async def play(party, game, *others):
     return laptops
 
 
-async def resume(party, game, laptop, name="Ada", **listing):
-    (room,) = [each for each in saved_rooms(game, **listing) if each.name == name]
-    return await party.open(game, name, room, at=laptop.transport.address)
+async def resume(party, game, laptop, name="Ada", *, given_up=False, **options):
+    (room,) = [each for each in saved_rooms(game, given_up=given_up) if each.name == name]
+    return await party.open(game, name, room, at=laptop.transport.address, **options)
 
 
 async def closing_reason(laptop):
@@ -249,17 +252,53 @@ async def test_a_save_without_a_record_of_the_types_is_edited_only_if_no_one_els
         await resume(party, copy(NO_GOLD), ada)
 
 
-async def test_a_player_who_returns_to_a_game_that_has_lost_a_field_keeps_the_earlier_one(party, copy):
-    current = copy()
+async def drop_gold_without_ada(party, current, edited, **options):
+    """Return Ada and Ben, who is playing on with an edited game after Ada has quit."""
     ada, ben = await play(party, current, "Ben")
     for laptop in (ada, ben):
         await laptop.close()
-    await resume(party, copy(NO_GOLD), ben, "Ben")
+    ben = await resume(party, edited, ben, "Ben", **options)
+    await ben.room.send(edited.run, "world.turn += 1")
+    await trio.sleep(2)
+    return ada, ben
+
+
+async def return_and_be_refused(party, game, ada, **options):
     with pytest.raises(WrongVersion, match=r"the host's has dropped World\.gold"):
-        await resume(party, current, ada)
-    assert (await resume(party, current, ada)).room.view.gold == 0
-    ada = await resume(party, current, Laptop(party.air), given_up=True)
-    assert ada.room.view.gold == 50
+        await resume(party, game, ada, **options)
+
+
+async def assert_both_games_are_kept(party, game, ada):
+    ada = await resume(party, game, ada)
+    await ada.room.send(game.run, "world.turn += 1")
+    assert ada.room.view.gold == 0
+    earlier = await resume(party, game, Laptop(party.air), given_up=True)
+    assert earlier.room.view.gold == 50
+
+
+@pytest.mark.parametrize("own", [None, NO_LOG], ids=["own log", "own snapshot"])
+@pytest.mark.parametrize("hosts", [None, NO_LOG], ids=["host's log", "host's snapshot"])
+async def test_a_player_who_returns_to_a_game_that_has_lost_a_field_keeps_the_earlier_one(party, copy, own, hosts):
+    current = copy()
+    ada, _ = await drop_gold_without_ada(party, current, copy(NO_GOLD), settings=hosts)
+    await return_and_be_refused(party, current, ada, settings=own)
+    await assert_both_games_are_kept(party, current, ada)
+
+
+@pytest.mark.parametrize("before", [None, NO_LOG], ids=["log", "snapshot"])
+@pytest.mark.parametrize("after", [None, NO_LOG], ids=["then log", "then snapshot"])
+async def test_the_earlier_game_survives_a_crash_before_it_is_archived(party, copy, monkeypatch, before, after):
+    current, edited = copy(), copy(NO_GOLD)
+    ada, ben = await drop_gold_without_ada(party, current, edited, settings=before)
+    with monkeypatch.context() as patch:
+        patch.setattr(SaveSlot, "keep_earlier", lambda *_: None)
+        await return_and_be_refused(party, current, ada, settings=NO_LOG)
+    await ben.close()
+    ben = await resume(party, edited, ben, "Ben", settings=after)
+    await ben.room.send(edited.run, "world.turn += 1")
+    await trio.sleep(2)
+    await return_and_be_refused(party, current, ada)
+    await assert_both_games_are_kept(party, current, ada)
 
 
 async def test_an_author_can_remove_a_field_and_add_it_again(party, copy):
