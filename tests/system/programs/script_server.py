@@ -149,6 +149,8 @@ def accept(listener):
 
 
 if __name__ == "__main__":
+    # Unbuffered, `print` writes each argument separately, and the player's output could land between them.
+    sys.stdout.reconfigure(line_buffering=True, write_through=False)
     if FAULT == "import":
         raise ImportError("no module")
     if FAULT == "stuck":

@@ -69,6 +69,7 @@ def test_the_script_starts_as_under_python_and_keeps_the_players_streams(start, 
     (tmp_path / "site").mkdir()
     (tmp_path / "site" / "sitecustomize.py").write_text("import sys; sys.is_customized = True")
     script = """
+        sys.stdout.reconfigure(line_buffering=True, write_through=False)  # the player shares this stream
         print("facts:", sys.is_customized, sys.argv == [__file__], "startup" in os.environ["PYTHONPATH"])
         print("regular files:", os.path.isfile(1), os.path.isfile(2))
         for _ in range(2):

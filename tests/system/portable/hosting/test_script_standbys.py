@@ -115,12 +115,8 @@ def test_a_new_host_that_awaits_its_standby_is_not_blamed_for_the_former_hosts_l
     held = tmp_path / "held"
     wait_while_held = f"while os.path.exists({str(held)!r}):\n    time.sleep(0.05)\n"
     ada = game.start("Ada", server=write_script(tmp_path / "Ada", ATTACH, SERVE))
-    ben = game.start(
-        "Ben",
-        server=write_script(
-            tmp_path / "Ben", "print('standby', os.getpid(), flush=True)\n", wait_while_held, ATTACH, SERVE
-        ),
-    )
+    print_pid = "print(f'standby {os.getpid()}\\n', end='')\n"  # one write, because the player shares this stream
+    ben = game.start("Ben", server=write_script(tmp_path / "Ben", print_pid, wait_while_held, ATTACH, SERVE))
     wait_until_hosting(ada, ben)
     ben.type("limit 15000")
     sock = ben.connect().socket

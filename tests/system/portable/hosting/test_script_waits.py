@@ -11,7 +11,7 @@ from tests.system.support.inline_script import ATTACH, SERVE, write_script
 from tests.system.support.script_game import ScriptGame, wait_until_hosting
 
 HOLD = """
-print("standby", os.getpid(), flush=True)
+print(f"standby {os.getpid()}\\n", end="")  # one write, because the player shares this stream
 while os.path.exists(__file__ + ".held"):
     time.sleep(0.05)
 """

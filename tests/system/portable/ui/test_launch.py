@@ -218,7 +218,7 @@ def test_a_child_does_not_outlive_a_client_that_has_exited(start):
 WRAPPER = """
 import os, subprocess, sys, time
 subprocess.Popen([sys.executable, *sys.argv[1:]], stdin=sys.stdin)
-print("wrapper started", os.getpid())
+print(f"wrapper started {os.getpid()}\\n", end="")  # one write, because the client shares this stream
 while not os.path.exists(__file__ + ".exit"):
     time.sleep(0.02)
 """

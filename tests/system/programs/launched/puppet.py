@@ -11,6 +11,8 @@ from contextlib import suppress
 OWN_GROUP = {} if sys.platform == "win32" else {"process_group": 0}  # as under `timeout`
 RETRY_S = 0.2  # Wine needs 4 ms for each recently closed connection whenever a new server lists its sockets
 
+# Unbuffered, `print` writes each argument separately, and the launcher's output could land between them.
+sys.stdout.reconfigure(line_buffering=True, write_through=False)
 print("client started", os.getpid(), ascii(sys.argv[3:]))
 while line := sys.stdin.buffer.raw.readline().decode():  # a buffer would take the lines of its successors
     command, _, argument = line.strip().partition(" ")
