@@ -325,11 +325,11 @@ class Link:
             drop = self.drops.find_in_snapshot(self._member, self._stored_index, replaced)
         if drop is not None:
             self._on_drop(drop)
-        return self.intact_index is None
+        return drop is None
 
     def _on_drop(self, drop: Drop) -> None:
         """Stop while the storage still holds the values that a host has dropped, so that they can be archived."""
-        if self.intact_index is None:
+        if self.misfit is None:
             self.intact_index = drop.index - 1
         self.on_misfit(
             WrongVersion(

@@ -139,6 +139,8 @@ class Session:
         self._was_saved = False
         self._resumption: Resumption | None = None
         self._may_leave = True
+        self._intact_index: int | None = None
+        """`Link.intact_index`, if the player got its notice. Otherwise, the next opening reports the drop."""
         self._has_ended = trio.Event()
 
     @property
@@ -293,6 +295,7 @@ class Session:
         await self.link.run()
         if self.link.misfit is not None:
             self._close_link(RoomClosed(str(self.link.misfit), "refused"))
+            self._intact_index = self.link.intact_index
             self._close_requested.set()
 
     async def _depart(self, member: Member[RoomView]) -> None:
@@ -337,8 +340,8 @@ class Session:
                 if self._wants_to_leave:  # without a confirmation, the others may still need this copy
                     self.slot.hide()
                 self.slot.update()
-                if self.link.intact_index is not None:
-                    self.slot.keep_earlier(self._options, self.link.intact_index)
+                if self._intact_index is not None:
+                    self.slot.keep_earlier(self._options, self._intact_index)
 
 
 def _new_gateway(options: RoomOptions) -> GatewayServer | None:

@@ -8,6 +8,8 @@ import trio
 
 from failover import Settings, StorageFailed, Timing, WrongVersion
 from failover.rooms import RoomClosed, saved, saved_rooms, tick, timer, transient
+from failover.rooms.player import fit
+from failover.rooms.rules import migration
 from failover.rooms.session.save_slot import SaveSlot
 from tests.integration.rooms.support.players import Laptop
 from tests.unit.rooms.support.graphs import game_of, module_of
@@ -307,3 +309,18 @@ async def test_an_author_can_remove_a_field_and_add_it_again(party, copy):
         await ada.close()
         ada = await resume(party, game, ada)
         await ada.room.send(game.run, "world.turn += 1")
+
+
+async def test_a_drop_that_arrives_while_the_host_quits_is_reported_on_its_return(party, copy, monkeypatch):
+    current = copy()
+    ada = await party.open(current, "Ada", settings=NO_LOG)
+    await ada.room.start()
+    await ada.room.send(current.run, PLAY)
+    for module in (migration, fit):  # like failover 0.7.0, the successor drops the field without a check
+        monkeypatch.setattr(module, "check_readable", lambda *_, **__: [])
+    monkeypatch.setattr(fit, "check_contents", lambda *_, **__: [])
+    await party.open(copy(NO_GOLD), "Ben", ada.room.code)
+    await trio.sleep(2)
+    await ada.close()
+    await return_and_be_refused(party, current, ada)
+    await assert_both_games_are_kept(party, current, ada)
