@@ -64,7 +64,7 @@ def test_the_process_from_the_start_screen_becomes_the_server_and_is_replaced_wh
     assert host(ada) == ada.standby_pid
     ada.type("send exit")
     ada.next_line("client started")
-    assert "server.py exited with status 0" in ada.output
+    ada.expect("server.py exited with status 0")
 
 
 def test_the_server_from_the_start_screen_ends_with_the_game(start):
