@@ -40,7 +40,14 @@ def write_launched_game(folder: Path) -> None:
 def write_script_game(folder: Path) -> None:
     """Save the two files of the guide's version of that game, whose client reconnects and retries its move."""
     (folder / "server.py").write_text(SCRIPT_SERVER, encoding="utf-8")
-    (folder / "client.py").write_text(SCRIPT_CLIENT, encoding="utf-8")
+    (folder / "client.py").write_text(with_whole_lines(SCRIPT_CLIENT), encoding="utf-8")
+
+
+def with_whole_lines(client: str) -> str:
+    """Make a client print its gold in one write. Unbuffered, another thread's output could split the line."""
+    call = 'print("Gold:", gold.strip())'
+    assert client.count(call) == 1
+    return client.replace(call, r'print(f"Gold: {gold.strip()}\n", end="")')
 
 
 def guess_with(*attributes: str, on_word: str = "") -> str:

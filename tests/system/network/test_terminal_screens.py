@@ -66,9 +66,7 @@ def start(lan, tmp_path, relaxed_timing):
 
 def pass_options(folder, options):
     source = readme.SCRIPT_CLIENT.replace("continue_after_s=5", f"continue_after_s=5, {options}")
-    # `print` writes each argument separately, so the keyboard thread's answer to /players could split the line.
-    source = source.replace('print("Gold:", gold.strip())', 'print(f"Gold: {gold}", end="")')
-    (folder / "client.py").write_text(source)
+    (folder / "client.py").write_text(readme.with_whole_lines(source))
 
 
 def wait_for_disconnection(name, terminal):
