@@ -26,6 +26,7 @@ or `start_member` if it has any other main loop. The source is organized as foll
     net/               encrypted datagrams between members
     state/             the replicated state: membership, versions, deduplication, the game's state machine
     node/              the runtime of one member, built around the Raft core
+    doctor/            checks of this computer's network
 
     machines/          built-in state machines: a dictionary and a message queue
     http/              an HTTP server, and a member's HTTP API and status page

@@ -6,8 +6,8 @@ import textwrap
 import click
 import trio
 
-from failover.cli.doctor_checks import examine
-from failover.cli.doctor_report import Grade, advice, lines
+from failover.doctor.checks import examine
+from failover.doctor.report import Grade, advice, lines
 from failover.errors import BadAddress
 from failover.net.relay import names
 

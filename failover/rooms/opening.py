@@ -81,6 +81,7 @@ def create_room[View, Lobby = Any, Live = Any](
             environment variable, and "" forbids any relay.
         port_mapping: Pass True on every computer to ask its router to forward a port. The room's ticket then works
             from other homes without a relay. None leaves that to `Settings.port_mapping`, which is off by default.
+            Under `start_screen` and `launch`, None gives the player a switch.
         options: Network options for `failover.open_member`, such as `bind`, `port`, `addresses` and
             `settings`. `fitness` is a function that rates this computer as the host, from 1 to 255.
             With `Game.guests`, `guest_port` replaces the first free TCP port from 8350 to 8369, and

@@ -442,6 +442,11 @@ def rooms_folder() -> Path:
 def _folder(game: type[Game[Any]], root: str | Path | None = None) -> Path:
     if root is None:
         root = rooms_folder()
+    return Path(root) / file_name_of(game.id)
+
+
+def file_name_of(game_id: str) -> str:
+    """Return a name for one game's folder or files."""
     # The hash separates ids that differ only in case or in characters that file names cannot contain.
-    readable = re.sub(r"[^a-z0-9]+", "-", game.id.lower())[:48]
-    return Path(root) / f"{readable}-{hashlib.sha256(game.id.encode()).hexdigest()[:8]}"
+    readable = re.sub(r"[^a-z0-9]+", "-", game_id.lower())[:48]
+    return f"{readable}-{hashlib.sha256(game_id.encode()).hexdigest()[:8]}"

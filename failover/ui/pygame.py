@@ -16,11 +16,12 @@ import pygame
 from failover import UsageError
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, is_tryout
-from failover.ui.launcher import Launcher, OpenGame
+from failover.ui.launcher import OpenGame
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
 from failover.ui.screen import Screen, Size
+from failover.ui.screen_launcher import ScreenLauncher
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
 from failover.ui.theme import FONT_FAMILIES, Color, Theme
@@ -66,7 +67,7 @@ def start_screen(
         theme: The colors and the font.
         options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
     """
-    launcher = Launcher(game, **options)
+    launcher = ScreenLauncher(game, **options)
     if is_tryout():
         return launcher.open("Player", None)
     title = title or launcher.title
@@ -77,7 +78,7 @@ def start_screen(
     _check_window()
     toolkit = _Toolkit(theme)
     model = StartModel(launcher)
-    view = StartView(model, toolkit, theme, title)
+    view = StartView(model, launcher, toolkit, theme, title)
     start_input = _StartInput(view)
     repeat = pygame.key.get_repeat()
     pygame.key.set_repeat(400, 35)

@@ -15,12 +15,13 @@ from pyglet.window import key as keys
 
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, is_tryout
-from failover.ui.launcher import Launcher, OpenGame
+from failover.ui.launcher import OpenGame
 from failover.ui.layout import Box, Card, Text
 from failover.ui.overlay_model import LobbyMode, OverlayModel
 from failover.ui.overlay_view import Corner, OverlayView, tryout_name
 from failover.ui.pyglet_keyboard import MOTIONS, TextInput, key_name, release_shifted_tab
 from failover.ui.screen import Screen, Size
+from failover.ui.screen_launcher import ScreenLauncher
 from failover.ui.start_model import StartModel
 from failover.ui.start_view import StartView
 from failover.ui.theme import FONT_FAMILIES, Theme
@@ -68,14 +69,14 @@ def start_screen(
         theme: The colors and the font.
         options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
     """
-    launcher = Launcher(game, **options)
+    launcher = ScreenLauncher(game, **options)
     if is_tryout():
         return launcher.open("Player", None)
     title = title or launcher.title
     shown = window or _open_window(title)
     toolkit = _Toolkit(shown, theme)
     model = StartModel(launcher)
-    view = StartView(model, toolkit, theme, title)
+    view = StartView(model, launcher, toolkit, theme, title)
     text_input = TextInput(shown, is_typing=lambda: True)
     start_input = _StartInput(view, toolkit, text_input)
     hook = _Hook(shown, start_input.takes, lambda: toolkit.draw(view.cards, clears=True))

@@ -9,7 +9,7 @@ from typing import Literal
 from failover import BadSettings, FailoverError, ListedGame, Prompt, Unreachable, UsageError
 from failover.hosting import Hosting
 from failover.hosting.player.handle import ScriptHosting
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.rooms import MoveRejected, Reply, SavedRoom
 from failover.rooms.codes import is_same_name
 from failover.ui.launcher import Launcher, OpenGame, Target, room_of
@@ -214,7 +214,7 @@ class StartModel:
 
 def _explain(error: FailoverError) -> str:
     if isinstance(error, Unreachable):
-        player_logger().info("cannot join: %s", error)  # only the message has the addresses
+        remembering(player_logger()).info("cannot join: %s", error)  # only the message has the addresses
         return error.player_text
     sentence = " ".join(str(error).split()).rstrip(".")
     return f"{sentence[:1].upper()}{sentence[1:]}."

@@ -11,7 +11,9 @@ from typing import Any, NamedTuple
 from failover import Prompt
 from failover.rooms import SavedRoom
 from failover.ui.layout import BUTTON_HEIGHT, GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style, mix
+from failover.ui.network_view import NetworkView
 from failover.ui.screen import MARGIN, Screen, Size, Toolkit
+from failover.ui.screen_launcher import ScreenLauncher
 from failover.ui.start_model import Place, StartModel
 from failover.ui.theme import Theme
 
@@ -34,9 +36,14 @@ class _Row(NamedTuple):
 class StartView(Screen):
     """Takes all of the window's input. The names of the two fields are those of the model's attributes."""
 
-    def __init__(self, model: StartModel, toolkit: Toolkit, theme: Theme, title: str) -> None:
+    def __init__(
+        self, model: StartModel, launcher: ScreenLauncher, toolkit: Toolkit, theme: Theme, title: str
+    ) -> None:
         super().__init__(toolkit, theme)
         self._model = model
+        self._network = NetworkView(launcher, toolkit)
+        self._shows_check = False
+        """Whether the network check replaces the fields."""
         self._title = title
         self._pages: Counter[Place] = Counter()
         self._after_caret = 0
@@ -88,7 +95,7 @@ class StartView(Screen):
                 self._submit()
             case "escape":
                 self._go_back()
-            case "paste" if self._saved_page is None:
+            case "paste" if self._saved_page is None and not self._shows_check:
                 self._paste(self._selected)
             case "select all":
                 self._is_all_marked = True
@@ -110,28 +117,31 @@ class StartView(Screen):
     def _submit(self) -> None:
         buttons = self._buttons(self.cards[0]) if self.cards else {}
         button = buttons.get("join" if self._selected == "code" else self._selected)
-        is_delayed = self._saved_page is not None and not self._model.progress
+        is_delayed = self._shows_check or (self._saved_page is not None and not self._model.progress)
         if self._selected == "name":
             self._select_field(self._first_choice())
         elif button and (button.is_enabled or self._model.prompt or is_delayed):  # a delay affects only the mouse
             self._activate(button)
 
     def _go_back(self) -> None:
-        if self._model.progress or self._saved_page is None:
+        if self._shows_check:
+            self._show(None)
+        elif self._model.progress or self._saved_page is None:
             self._model.cancel()
         elif self._deleting is not None:
             self._show(self._saved_page)
         else:
             self._show(None)
 
-    def _show(self, saved_page: int | None, deleting: SavedRoom | None = None) -> None:
-        """Switch between the fields, a page of all saved games, and the question about one of them."""
+    def _show(self, saved_page: int | None, deleting: SavedRoom | None = None, *, check: bool = False) -> None:
+        """Switch between the fields, a page of all saved games, the question about one of them, and the check."""
         self._model.cancel()
         self._model.error = ""
         self._saved_page = saved_page
         self._deleting = deleting
+        self._shows_check = check
         self._size = (0, 0)
-        self._select_field(self._first_choice())
+        self._select_field(self._first_choice() if self._model.name or check or saved_page is not None else "name")
         self._delay_clicks()
 
     def _delete(self, saved: SavedRoom) -> None:
@@ -139,6 +149,8 @@ class StartView(Screen):
         self._model.delete(saved)
 
     def _first_choice(self) -> str:
+        if self._shows_check:
+            return "check"
         if self._saved_page is not None:
             return "back"
         return "recent" if self._model.recent and not self._model.code else "code"
@@ -177,6 +189,8 @@ class StartView(Screen):
     def _current_builder(self) -> Callable[[Style], Card]:
         if self._model.prompt is not None:
             return partial(self._build_prompt, self._model.prompt)
+        if self._shows_check:
+            return partial(self._network.build_check, self._go_back, self._guarded, self._dots)
         if self._deleting is not None:
             return partial(self._build_question, self._deleting)
         if self._saved_page is not None:
@@ -255,6 +269,7 @@ class StartView(Screen):
         card.add_button(Rect(card.right - 68, card.y, 68, BUTTON_HEIGHT), paste)
         self._end_row(card, "code")
         self._append_saved(card)
+        self._network.append_controls(card, partial(self._show, None, check=True), is_enabled=not model.progress)
         if model.is_listed:  # this comes last, because it changes by itself
             self._append_listed(card)
         card.y -= GAP

@@ -11,8 +11,10 @@ from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, SavedRoom, is_tryout
 from failover.rooms.codes import is_ticket
 from failover.ui.console import POLL_S, Console, keyboard, write
-from failover.ui.launcher import Launcher, OpenGame
+from failover.ui.launcher import OpenGame
+from failover.ui.network_check import SWITCH
 from failover.ui.overlay_model import LobbyMode
+from failover.ui.screen_launcher import REPORT_NOTICE, SWITCH_NOTICE, ScreenLauncher
 from failover.ui.start_model import StartModel
 from failover.ui.transcript import Transcript
 
@@ -39,14 +41,14 @@ def start_screen(game: type[Any] | str, *, title: str = "", **options: Any) -> O
         title: The heading. The default is made from `game`.
         options: Further arguments for `create_room`, `join_room` and `resume_room`, or for `share_hosting`.
     """
-    launcher = Launcher(game, **options)
+    launcher = ScreenLauncher(game, **options)
     if is_tryout():
         return launcher.open("Player", None)
     model = StartModel(launcher)
     try:
         write(title or launcher.title)
         _ask_for_name(model)
-        while (opened := _ask_for_game(model)) is None:
+        while (opened := _ask_for_game(model, launcher)) is None:
             write(model.error or "Canceled.")
     except KeyboardInterrupt, EOFError:
         write("")
@@ -116,7 +118,32 @@ def _ask_about_saved(model: StartModel) -> SavedRoom | None:
     return None
 
 
-def _start_game(model: StartModel) -> bool:
+def _list_network_commands(launcher: ScreenLauncher) -> dict[str, Callable[[], None]]:
+    """Print the commands for the switch and the check, and return them."""
+    commands: dict[str, Callable[[], None]] = {}
+    if launcher.has_switch:
+        commands["/homes"] = launcher.toggle
+        if launcher.is_switched_on:
+            write(f'  "{SWITCH}" is on. {SWITCH_NOTICE} Type /homes to turn it off.')
+        else:
+            write(f'  Type /homes to turn on "{SWITCH}". {SWITCH_NOTICE}')
+    if launcher.has_check:
+        commands["/check"] = partial(_check_network, launcher)
+        commands["/report"] = lambda: write(f"\n{launcher.report()}\n")
+        write(f"  Type /check to check your network. {launcher.check.notice}".rstrip())
+    return commands
+
+
+def _check_network(launcher: ScreenLauncher) -> None:
+    write("Checking...")
+    launcher.check.start()
+    while launcher.check.is_running:  # on Windows, Ctrl+C cannot interrupt `wait`
+        time.sleep(POLL_S)
+    write("\n".join(launcher.verdict()))
+    write(f"  Type /report to print a report that you can copy for the game's author. {REPORT_NOTICE}")
+
+
+def _start_game(model: StartModel, launcher: ScreenLauncher) -> bool:
     """Ask for a game, and start opening it. Return False if the question must be asked again."""
     recent = model.recent if sys.stdin.isatty() else None  # a piped answer cannot depend on what was played today
     question = "Enter a code to join a game, or nothing to host one: "
@@ -125,7 +152,11 @@ def _start_game(model: StartModel) -> bool:
         question += "Or enter a code to join a game, or /host to host one: "
     answers = {"": model.resume_recent if recent else model.host, "/host": model.host}
     games = _list_games(model, recent)
+    commands = _list_network_commands(launcher)
     model.code = keyboard.ask(question)
+    if command := commands.get(model.code.lower()):
+        command()
+        return False
     if model.code.lower() == "/search":
         return False
     if model.code.lower() != "/saved":
@@ -137,8 +168,8 @@ def _start_game(model: StartModel) -> bool:
     return True
 
 
-def _ask_for_game(model: StartModel) -> OpenGame | None:
-    while not _start_game(model):
+def _ask_for_game(model: StartModel, launcher: ScreenLauncher) -> OpenGame | None:
+    while not _start_game(model, launcher):
         pass
     write(f"{model.progress}...")
     try:

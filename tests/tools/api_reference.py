@@ -75,7 +75,7 @@ PAGES = {
         "failover.ui",
         "`launch`, the theme of the ready-made screens, and the models for screens of your own. Start with"
         " [Add the screens](../../screens.md).",
-        "launch Theme OverlayModel OverlayState PlayerRow LobbyAction StartModel Launcher",
+        "launch Theme OverlayModel OverlayState PlayerRow LobbyAction StartModel Launcher NetworkCheck",
         package="failover.ui",
     ),
     **{

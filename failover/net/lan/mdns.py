@@ -18,10 +18,10 @@ from typing import Any, Protocol
 
 import trio
 
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.interfaces import interface_ips
 
-log = player_logger()
+log = remembering(player_logger())
 
 SERVICE = "_failover._udp.local."
 DISCOVERED_MAX = 64

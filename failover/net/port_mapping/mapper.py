@@ -8,7 +8,7 @@ from typing import NoReturn
 
 import trio
 
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.addresses import Address, ip_of
 from failover.net.port_mapping.gateway import Gateway, find_gateway
 from failover.net.port_mapping.pcp import NONCE_SIZE, NatPmpClient, PcpClient
@@ -23,7 +23,7 @@ from failover.net.port_mapping.protocol import (
 )
 from failover.net.port_mapping.upnp import UpnpClient
 
-log = player_logger(has_notice=True)
+log = remembering(player_logger(has_notice=True))
 
 LEASE_S = 600
 """The lease to request, which is how long a mapping outlives a crash."""

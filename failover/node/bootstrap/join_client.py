@@ -13,6 +13,7 @@ import trio
 from failover.encoding.displayed_text import displayed_reason
 from failover.errors import MalformedBytes, NotAdmitted, StorageCorrupt, Unreachable
 from failover.ids import MemberId, fingerprint, mutable
+from failover.logs import remembering
 from failover.messages import (
     WIRE,
     JoinAccepted,
@@ -33,7 +34,7 @@ from failover.node.runtime.surroundings import Clock
 from failover.storage.contract import Storage
 from failover.util.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 UNREACHABLE_AFTER_S = 5.0
 ADMITTED_WITHIN_S = 30.0

@@ -13,8 +13,9 @@ from failover.net.tickets import Contact
 
 _STALE_TICKET = "the ticket is current (a ticket stops working once a member is removed)"
 _USE_A_RELAY = "the player who created the game must use a relay or turn on port mapping (see `failover doctor`)"
-_OTHER_HOMES = "the host needs port mapping (UPnP), or the game needs a relay or a VPN"
-_LAN_ONLY = f"That ticket works only on the host's own network. To play between homes, {_OTHER_HOMES}."
+OTHER_HOMES = "the host needs port mapping (UPnP), or the game needs a relay or a VPN"
+"""A screen that has a switch for port mapping replaces this clause."""
+_LAN_ONLY = f"That ticket works only on the host's own network. To play between homes, {OTHER_HOMES}."
 
 
 def diagnose_no_response(
@@ -63,7 +64,7 @@ def _diagnose_addresses(start: str, addresses: Sequence[Address], *, is_nearby: 
             f"{_USE_A_RELAY}; otherwise, {checks}",
             cause="behind_nat",
             player_text="The game did not answer. Check that it is still running, and ask for a new ticket. If "
-            f"that fails too, a router or a firewall is blocking you: {_OTHER_HOMES}.",
+            f"that fails too, a router or a firewall is blocking you: {OTHER_HOMES}.",
         )
     if all(ip_of(address).is_loopback for address in addresses):
         return Unreachable(

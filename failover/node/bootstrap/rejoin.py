@@ -26,6 +26,7 @@ from failover.encoding.codec import Codec
 from failover.errors import MalformedBytes, NotAdmitted, StorageFailed, Unreachable
 from failover.events import Rejoined
 from failover.ids import Generation, LogEnd, LogIndex, Term, immutable
+from failover.logs import remembering
 from failover.messages import WIRE, JoinAccepted, JoinAsWitness, JoinRequest, RejoinAccepted, RejoinRequest
 from failover.net.secrets import SECRETS_MAX, Credentials
 from failover.net.tickets import CONTACTS_MAX, Contact
@@ -47,7 +48,7 @@ from failover.state import versions
 from failover.state.log_records import MemberInfo, TermEnd
 from failover.storage.contract import Storage
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 NOTE_REJOIN = "rejoin"
 """The key of the metadata record that stores a plan to move to another branch of the history.

@@ -12,14 +12,14 @@ import trio
 
 from failover.errors import Unreachable
 from failover.ids import MemberId, immutable
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.addresses import Address
 from failover.net.host_names import NAMES_MAX, HostName, is_usable_ip
 from failover.net.tickets import ADDRESSES_PER_CONTACT_MAX, Contact, Ticket
 from failover.node.runtime.surroundings import Clock, Resolve
 from failover.util.trio_tools import ki_protected
 
-log = player_logger()
+log = remembering(player_logger())
 
 ADDRESSES_PER_NAME_MAX = 4
 RESOLVE_WITHIN_S = 5.0
@@ -72,7 +72,7 @@ class DnsCache:
         found = tuple(Address(ip, name.port) for ip in fit[:ADDRESSES_PER_NAME_MAX])
         before = known.addresses if known is not None else ()
         if not found and (known is None or known.is_known):
-            log.warning("cannot resolve %s to a usable address; will retry", name.host)
+            log.warning("cannot resolve %s to a usable address; will retry", name)
         self._entries[name] = _Entry(self._clock(), found or before, bool(found))
         if len(self._entries) > NAMES_KEPT_MAX:
             del self._entries[next(iter(self._entries))]

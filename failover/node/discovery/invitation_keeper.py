@@ -9,7 +9,7 @@ from hashlib import blake2s
 import trio
 
 from failover.errors import FailoverError, PortInUse, Unreachable
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.crypto.handshake import INVITE_ID_SIZE
 from failover.net.tickets import Ticket
 from failover.node.discovery import short_codes
@@ -21,7 +21,7 @@ from failover.state.log_records import OpenInvite
 from failover.util.signals import Poller
 from failover.util.trio_tools import ki_protected
 
-log = player_logger()
+log = remembering(player_logger())
 
 POLL_S = 0.25
 RESTORED_MIN_S = 60.0

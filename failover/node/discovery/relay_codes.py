@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NoReturn
 import trio
 
 from failover.errors import Unreachable
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.addresses import Address
 from failover.net.lan import short_code_text
 from failover.net.lan.short_code_exchange import TICKET_TEXT_MAX
@@ -32,7 +32,7 @@ from failover.util.trio_tools import ki_protected
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer
 
-log = player_logger()
+log = remembering(player_logger())
 
 TICK_S = 0.25
 INBOX_MAX = 64

@@ -8,7 +8,7 @@ from typing import NoReturn
 
 import trio
 
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.addresses import Address
 from failover.net.relay.client import RelayClient
 from failover.net.relay.names import RelayName
@@ -19,7 +19,7 @@ from failover.node.runtime.context import NodeContext
 from failover.state.log_records import OpenInvite
 from failover.util.trio_tools import ki_protected
 
-log = player_logger()
+log = remembering(player_logger())
 
 POLL_S = 1.0
 WARN_AFTER_POLLS = 5

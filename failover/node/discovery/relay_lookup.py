@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.addresses import Address
 from failover.net.host_names import is_usable_ip
 from failover.net.relay.client import RelayClient
@@ -23,7 +23,7 @@ from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 if TYPE_CHECKING:
     from failover.net.lan.short_code_relay import CodeLookup
 
-log = player_logger()
+log = remembering(player_logger())
 
 ADDRESSES_MAX = 4
 RESOLVE_WITHIN_S = 5.0

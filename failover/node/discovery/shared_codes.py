@@ -31,6 +31,7 @@ from failover.encoding.bounds import INT_MAX
 from failover.encoding.displayed_text import displayed_title
 from failover.errors import PortInUse, Unreachable, UsageError
 from failover.ids import MEMBER_ID_SIZE, MemberId, mutable
+from failover.logs import remembering
 from failover.messages import CodeRole, ShortCodeState
 from failover.net.addresses import Address, kind_of
 from failover.net.crypto.handshake import INVITE_ID_SIZE
@@ -48,7 +49,7 @@ from failover.util.trio_tools import ki_protected
 if TYPE_CHECKING:
     from failover.net.lan.short_code_server import CodeServer
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 TICK_S = 0.25
 ANNOUNCE_INTERVAL_S = 0.5

@@ -16,7 +16,7 @@ import trio
 
 from failover.encoding.displayed_text import displayed_title
 from failover.errors import PortInUse, Unreachable, UsageError
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.lan import short_code_text
 from failover.net.lan.lan_sockets import LAN_DENIED, UdpLanSockets, is_lan_denied
 from failover.net.lan.short_code_exchange import TITLE_SIZE_MAX
@@ -31,7 +31,7 @@ from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
 if TYPE_CHECKING:
     from failover.net.lan.short_code_list import ListedGame
 
-log = player_logger()
+log = remembering(player_logger())
 
 CODE_S = 600.0
 """The default lifetime of a short code, in seconds."""

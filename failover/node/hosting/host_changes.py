@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 
 from failover.events import HostChanged, QuorumLost, QuorumRegained, mark_for_fitness
 from failover.ids import Epoch, MemberId, Term, immutable
+from failover.logs import remembering
 from failover.node.runtime.context import NodeContext
 from failover.raft.effects import StopReason
 from failover.raft.membership import Membership
@@ -13,7 +14,7 @@ from failover.raft.status import CoreView, Role
 from failover.state.cluster_info import ClusterInfo
 from failover.state.log_records import MemberInfo
 
-log = logging.getLogger("failover.raft")
+log = remembering(logging.getLogger("failover.raft"))
 
 TIMELINE_MAX = 8
 

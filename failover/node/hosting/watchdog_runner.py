@@ -19,7 +19,7 @@ from typing import Any, cast
 import trio
 
 from failover import inherited_files
-from failover.logs import player_logger
+from failover.logs import player_logger, remembering
 from failover.net.datagram import EXIT_NOTICE_HEADER, EXIT_NOTICE_SIZE
 from failover.net.sockets import Transport, UdpTransport, network_cut
 from failover.node.hosting.watchdog import READY
@@ -29,7 +29,7 @@ from failover.node.runtime.surroundings import system_clock
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
-log = player_logger()
+log = remembering(player_logger())
 
 START_TIMEOUT_S = 30.0
 RESTART_DELAY_MIN_S = 0.5

@@ -10,6 +10,7 @@ from typing import NoReturn
 
 from failover.errors import Unreachable
 from failover.ids import Generation, MemberId, mutable
+from failover.logs import remembering
 from failover.messages import INTRODUCED_MAX, WIRE, AskIntroduction, Farewell, Introduction, JoinAccepted
 from failover.net.addresses import ADDRESSES_MAX
 from failover.net.host_names import HostName
@@ -43,7 +44,7 @@ from failover.state.versions import decode_action, decode_record
 from failover.util.signals import Poller
 from failover.util.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 PEER_LIST_INTERVAL_S = 0.5
 """The interval at which a member without a leader asks its peers for their member lists."""

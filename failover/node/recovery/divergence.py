@@ -9,11 +9,12 @@ import logging
 
 from failover.events import StateDiverged
 from failover.ids import LogIndex, MemberId
+from failover.logs import remembering
 from failover.messages import DigestReport
 from failover.node.runtime.context import NodeContext
 from failover.util.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 DIGESTS_KEPT = 8
 EARLY_INDEXES = frozenset((16, 64))

@@ -9,6 +9,7 @@ import trio
 from failover.errors import Closed
 from failover.events import MemberLeft, Stopped
 from failover.ids import MemberId, immutable
+from failover.logs import remembering
 from failover.node.runtime.event_queue import EventQueue
 from failover.node.runtime.main_loop import MainLoop
 from failover.node.runtime.surroundings import Surroundings
@@ -19,7 +20,7 @@ from failover.storage.contract import Storage
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 
 @ki_protected

@@ -20,8 +20,9 @@ from failover.events import (
     StopHost,
     Stopped,
 )
+from failover.logs import remembering
 
-log = logging.getLogger("failover.events")
+log = remembering(logging.getLogger("failover.events"))
 """The logger for a member's events. Events are logged at INFO rather than WARNING, because the application
 receives them anyway, and warnings would appear on the terminal of a game that does not configure logging. An
 unexpected error that stops the member is logged at ERROR, so that the developer sees it.

@@ -27,6 +27,8 @@ class CrashWarning:
         """The warning that applies now, or ""."""
         self.notice = ""
         """The latest warning, or `SAFE_AGAIN` once it has been resolved."""
+        self.remedy = ""
+        """How players turn on port mapping, if the start screen has a switch for it."""
         self._link: MemberPresence | None = None
         """The player whom the latest warning has named, until it is resolved."""
 
@@ -68,7 +70,7 @@ class CrashWarning:
         if membership.survivable(connected) > 0 and not internals.are_links_independent:
             if link := internals.sole_link:  # remembered, because its failure hides that
                 self._link = next((each for each in member.members if each.id == link), None)
-            return _describe_link(internals, self._link)
+            return _describe_link(internals, self._link, self.remedy)
         if membership.voters - connected:
             return TOO_MANY_OFFLINE
         # With too few voters, the leader promotes every connected member that it has seen to keep up.
@@ -86,13 +88,15 @@ def _players(member: Member[RoomView]) -> list[MemberPresence]:
     return [each for each in member.members if each.is_connected and room.find(each.id) is not None]
 
 
-def _describe_link(internals: MemberInternals, link: MemberPresence | None) -> str:
+def _describe_link(internals: MemberInternals, link: MemberPresence | None, remedy: str) -> str:
     warning = ONLY_LINK.format(link.name if link else "One player")
     if internals.relay_status() is not None:  # the game has a relay, whose outage has its own notice
         return warning
     failure = internals.own_address.mapping_failure
     if failure is not None and failure.remedy:
         return f"{warning} To prevent that, {failure.remedy}, and reopen the game."
+    if remedy:
+        return f"{warning} To prevent that, {remedy}."
     if internals.own_address.maps_port:
         return f"{warning} To prevent that, another player must enable UPnP, or the game needs a relay."
     return f"{warning} To prevent that, the game needs a relay, or port mapping in another home."

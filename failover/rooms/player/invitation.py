@@ -48,6 +48,8 @@ class RoomInvitation:
         self.reach: Literal["internet", "lan", "nowhere"] = "nowhere"
         self.mapping_problem = ""
         """Why the router has opened no port and what to do about it, if friends in other homes need one."""
+        self.lan_advice = ""
+        """A sentence on how this player can turn on port mapping, if the start screen has a switch for it."""
         self.is_alone = True
         """Whether no other player is connected."""
         self._route: TicketReach | Literal["relay", "cut off"] = "unknown"
@@ -64,7 +66,8 @@ class RoomInvitation:
             return "The code works over the internet."
         if route in TICKET_HINTS:
             return f"The code works only on this network. {TICKET_HINTS[route]}"
-        return f"{LAN_ONLY} {CUT_OFF}" if route == "cut off" else LAN_ONLY
+        advice = CUT_OFF if route == "cut off" else self.lan_advice
+        return f"{LAN_ONLY} {advice}".rstrip()
 
     @property
     def may_reach_internet(self) -> bool:

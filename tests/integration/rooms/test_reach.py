@@ -194,6 +194,16 @@ async def test_the_warning_gives_the_next_step_to_a_player_whose_router_could_he
     assert "To prevent that, enable UPnP in the router's settings" in OverlayModel(ben.room).state().warning
 
 
+async def test_the_advice_names_the_switch_of_a_start_screen(party):
+    ada, ben, cyn = await party.match()
+    ada.room._link.invitation.lan_advice = "Flip the switch."
+    ada.room._link.crash_warning.remedy = "flip the switch"
+    party.air.blocked.add(frozenset((ben.transport.address, cyn.transport.address)))
+    await trio.sleep(40)
+    assert OverlayModel(ada.room).state().warning == f"{ONLY_LINK.format('Ada')} To prevent that, flip the switch."
+    assert (reach_text(ada), reach_text(ben)) == (f"{LAN_ONLY} Flip the switch.", LAN_ONLY)
+
+
 async def test_two_players_get_no_warning_and_neither_do_three_who_have_lost_one(party):
     ada, _, cyn = await party.match()
     model = OverlayModel(ada.room)

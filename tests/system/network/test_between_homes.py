@@ -27,6 +27,7 @@ pytestmark = pytest.mark.usefixtures("relaxed_timing")
 
 PLAYER = ROOT / "tests" / "system" / "network" / "programs" / "home_player.py"
 TICKET = r"failover1-\S+(?=\n)"
+SWITCH = "Play with friends in other homes"
 NAMES = ("Ada", "Ben", "Cyn")
 KINDS = {
     "Ordinary": lambda: Home(Router.CONE),
@@ -160,10 +161,35 @@ def test_the_crash_of_a_host_in_a_third_home(open_homes, stack, run, tmp_path, r
     check_play_on(host, guests)
 
 
+def test_a_terminal_leads_from_a_failed_join_to_the_switch_and_a_report(open_homes, stack, run, tmp_path):
+    home, other_home = open_homes(Router.CONE, Router.CONE).members
+    router = stack.enter_context(miniupnpd(home.home, tmp_path))
+    command = (PLAYER, json.dumps({"fitness": 1}))
+    turn_on = f'turn on "{SWITCH}" on the start screen'
+
+    ada = run(home, "Ada", command, "Ada", "")
+    ada.expect(f"only on this network. To change that, restart the game, and {turn_on}")
+    ben = run(other_home, "Ben", command, "Ben", ticket_of(ada))
+    ben.expect(f"the host must {turn_on}")
+    assert router.forwarded() == {}
+    assert ada.finish() == 0
+
+    ada = run(home, "Ada", command, "Ada", "/check")
+    ada.expect(r"briefly opens a port(?s:.*)You can host friends in other homes")
+    assert router.forwarded() == {}
+    ada.type("/report", "/homes", "")
+    report = ada.expect(r"(?s)Network check for org.example.visit\n(.*)Type /homes to turn on")[1]
+    assert "the router can forward [address]" in report and "Ada is the host" in report
+    ada.expect("Send the ticket to friends in other homes")
+    ben.type(ticket_of(ada))
+    ben.expect("Ada is the host")
+    assert len(router.forwarded()) == 1
+
+
 class Evening:
     """The README's game in three homes. Ben's router lacks UPnP, and Cyn's is symmetric."""
 
-    def __init__(self, open_homes, stack, folder, prelude=""):
+    def __init__(self, open_homes, stack, folder, source=readme.GOLD_PLAY):
         self._homes = open_homes(Router.CONE, Router.CONE, Router.RANDOM)
         self._stack = stack
         self._folder = folder
@@ -171,7 +197,7 @@ class Evening:
         self._enable_upnp()
         readme.write_launched_game(folder)
         self.play = folder / "play.py"
-        self.play.write_text(prelude + readme.GOLD_PLAY.replace("=5)", "=5, port_mapping=True)"))
+        self.play.write_text(source)
 
     def change_public_addresses(self):
         for place in self.places.values():
@@ -208,7 +234,8 @@ def check_resumed(programs, gold):
 def test_three_terminals_survive_the_creator_and_resume_at_new_addresses(
     open_homes, stack, run, tmp_path, observer
 ):
-    evening = Evening(open_homes, stack, tmp_path, WITHOUT_TOOLKITS)
+    source = WITHOUT_TOOLKITS + readme.GOLD_PLAY.replace("=5)", "=5, port_mapping=True)")
+    evening = Evening(open_homes, stack, tmp_path, source)
 
     def start(name, answer):
         return run(evening.places[name], name, [evening.play], name, answer)
@@ -259,6 +286,12 @@ def test_three_windows_survive_the_creator_and_resume_at_new_addresses(
         window.click("Join")
 
     ada, ben, cyn = (start(name) for name in NAMES)
+    ada.click("Check my network")
+    ada.click("Start the check")
+    ada.shows(f'You can host friends in other homes. To do that, turn on "{SWITCH}"')
+    ada.click("Back")
+    for window in (ada, ben, cyn):
+        window.click(SWITCH)  # every later run remembers this
     ben.host("Ben")
     ben.shows("did not open a port.* Enable UPnP in the router's settings.* Or let a friend host")
     assert "Send the ticket" not in ben.text

@@ -16,6 +16,11 @@ from tests.system.support.program import Program
 NAMES = ("Ada", "Ben", "Cyn")
 ALONE = "  Type /alone: Continue alone. You lose any moves that only the missing players have."
 WAITING = re.compile(r"Waiting for the server on (\w+)'s computer\.")
+NETWORK = [
+    '  Type /homes to turn on "Play with friends in other homes".'
+    " This switch opens a port in your router during a game.",
+    "  Type /check to check your network. It briefly opens a port in your router.",
+]
 LAN_ONLY = "The code and the ticket work only on this network."
 OPTIONAL = re.compile(rf"Gold: |{LAN_ONLY}|  \w+: |If others are still playing|{WAITING.pattern}$")
 """The game's own lines, a line whose place varies, the answers to /players, and what only a long wait adds."""
@@ -87,6 +92,7 @@ def returning(name, others):
         "Mine",
         f"Your name [{name}]:",
         "  Type /saved to see all saved games, or to delete one.",
+        *NETWORK,
         f"Press Enter to continue as {name} with {others}.",
         "Or enter a code to join a game, or /host to host one:",
         "Opening the saved game...",
@@ -100,7 +106,7 @@ def test_a_crash_a_return_a_kick_and_a_resume_are_each_announced_once(lan, start
     for name in NAMES[1:]:
         players[name] = start(name, name, code)
         players[name].expect("Gold: ")
-    questions = ["Mine", "Your name:", "Enter a code to join a game, or nothing to host one:"]
+    questions = ["Mine", "Your name:", *NETWORK, "Enter a code to join a game, or nothing to host one:"]
     greeting = ["Code: CODE", "Ada is the host. Type /help for the commands."]
     arrivals = ["Ben joined.", "Cyn joined."]
     assert players["Ada"].read_until("Cyn joined") == [*questions, "Starting the game...", *greeting, *arrivals]

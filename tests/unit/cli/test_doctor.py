@@ -6,10 +6,11 @@ from contextlib import closing
 import pytest
 from click.testing import CliRunner
 
-from failover.cli import doctor_checks
-from failover.cli.doctor_checks import Findings, Sighting
-from failover.cli.doctor_report import Grade, Nat, advice, is_double_nat, lines, nat_of
 from failover.cli.main import main
+from failover.doctor import checks
+from failover.doctor.checks import Findings, Sighting
+from failover.doctor.report import Grade, Nat, advice, is_double_nat, lines, nat_of
+from failover.doctor.verdict import verdict
 from failover.net.addresses import Address
 from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, NotBehindNat
 from failover.net.relay.names import parse
@@ -88,19 +89,19 @@ def test_a_test_mapping_that_could_not_be_removed_is_reported():
 
 
 def test_the_ports_that_are_checked_are_those_that_games_use():
-    assert doctor_checks.GUEST_PORTS == server.PORTS
+    assert checks.GUEST_PORTS == server.PORTS
 
 
 def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkeypatch):
-    monkeypatch.setattr(doctor_checks, "lan_ips", lambda: [LOCAL, "10.42.0.1"])
-    monkeypatch.setattr(doctor_checks, "lan_problem", lambda ip: "")
+    monkeypatch.setattr(checks, "lan_ips", lambda: [LOCAL, "10.42.0.1"])
+    monkeypatch.setattr(checks, "lan_problem", lambda ip: "")
     busy, free = findings(), findings()
     with socket.create_server(("0.0.0.0", 0)) as first:
         with socket.create_server(("0.0.0.0", 0)) as second:
             port = second.getsockname()[1]
-            monkeypatch.setattr(doctor_checks, "GUEST_PORTS", [first.getsockname()[1], port])
-            doctor_checks._check_guest_port(busy)
-        doctor_checks._check_guest_port(free)
+            monkeypatch.setattr(checks, "GUEST_PORTS", [first.getsockname()[1], port])
+            checks._check_guest_port(busy)
+        checks._check_guest_port(free)
     assert lines(free)[-1] == (Grade.OK, "Phones", f"would connect to {LOCAL}:{port} or 10.42.0.1:{port} (TCP)")
     assert "allow TCP ports 8350 to 8369" in advice(free)[-1] and "isolates its clients" in advice(free)[-1]
     assert lines(busy)[-1].grade is Grade.WARN and "cannot open any TCP port" in lines(busy)[-1].text
@@ -108,10 +109,10 @@ def test_phones_get_the_first_free_port_and_busy_ports_are_only_a_warning(monkey
 
 
 def test_an_address_that_phones_cannot_reach_is_a_warning_with_its_fix(monkeypatch):
-    monkeypatch.setattr(doctor_checks, "lan_ips", lambda: ["127.0.0.1"])
-    monkeypatch.setattr(doctor_checks, "GUEST_PORTS", range(1))
+    monkeypatch.setattr(checks, "lan_ips", lambda: ["127.0.0.1"])
+    monkeypatch.setattr(checks, "GUEST_PORTS", range(1))
     found = findings()
-    doctor_checks._check_guest_port(found)
+    checks._check_guest_port(found)
     assert lines(found)[-1] == (Grade.WARN, "Phones", "probably cannot reach 127.0.0.1:0 (TCP)")
     assert "phones join: this computer is not connected to a network. Connect it" in advice(found)[-1]
 
@@ -134,3 +135,32 @@ def test_an_invalid_relay_is_a_usage_error_that_does_not_reveal_the_key():
     result = CliRunner().invoke(main, ["doctor"], env={"FAILOVER_RELAY": "hunter2@relay.example.org:0"})
     assert result.exit_code == 2
     assert "FAILOVER_RELAY: " in result.output and "hunter2" not in result.output
+
+
+@pytest.mark.parametrize(
+    ("found", "start", "part"),
+    [
+        (findings(mapping=MAPPED), "You can host", "To do that, press X, host a game, and send them the ticket"),
+        (findings((1, A, 9)), "You can host", "through the game's relay"),
+        (findings(mapping=NotBehindNat("public")), "You can host", "Send them the ticket"),
+        (Findings(7777, (PUBLIC,)), "You can host", "Send them the ticket"),
+        (findings(), "You probably cannot", "If you can, ask its owner, and check again. You can still join"),
+        (findings(mapping=None), "You probably cannot", "this game opens no port"),
+        (findings(mapping=NoPublicAddress("100.64.0.7")), "You cannot", "because it is behind another router"),
+        (findings(mapping=NoPublicAddress(None)), "You cannot", "because it is offline, or it is behind"),
+        (findings(mapping=MAPPED, lan_problem="blocked"), "You can host", "Codes do not work on this network"),
+        (findings(mapping=MAPPED, is_mapping_removed=False), "You can host", "expires in 120 seconds"),
+        (
+            Findings(
+                7777, (LOCAL,), relays={parse("relay.invalid"): RelayProbe("down", None, None)}, mapping=MAPPED
+            ),
+            "The game's relay is not available. You can host",
+            "send them the ticket",
+        ),
+        (Findings(socket_problem="no network"), "This computer is offline", "check again"),
+        (Findings(7777, socket_problem="taken", is_port_taken=True), "Another program", "7777"),
+    ],
+)
+def test_the_verdict_for_a_player_begins_with_the_answer(found, start, part):
+    text = " ".join(verdict(found, "press X"))
+    assert text.startswith(start) and part in text

@@ -70,7 +70,11 @@ MAY_IMPORT_BESIDE_PUBLIC = {
         "failover.ui",
         "failover.rooms.codes.is_same_name",
         "failover.rooms.codes.is_ticket",
+        "failover.rooms.saved.file_name_of",
         "failover.rooms.saved.rooms_folder",
+        "failover.doctor",
+        "failover.net.relay.names",
+        "failover.node.bootstrap.join_diagnosis.OTHER_HOMES",
         "failover.encoding.text_order",
         "failover.logs",
         "failover.hosting.children.command.find_command",
@@ -103,8 +107,8 @@ WORLDS_INTERFACE = [
     f"failover.worlds.{name}" for name in (*failover.worlds.__all__, "annotated", "declarations", "failures")
 ]
 PUBLIC_IN_ROOMS = {f"failover.rooms.{name}" for name in failover.rooms.__all__}
-PRIVATE_FOR_UI = {"_room", "_divert_printing", "_replace"}
-"""The room beneath a `Hosting`, its hook, and a public method of named tuples."""
+PRIVATE_FOR_UI = {"_room", "_link", "_divert_printing", "_replace"}
+"""The room beneath a `Hosting`, its link and its hook, and a public method of named tuples."""
 PRIVATE_OUTSIDE_THE_LIBRARY = {
     "failover/ui/pyglet.py": ("_get_root", "_hwnd", "_user32", "_x_display"),
     "failover/ui/pyglet_keyboard.py": ("_display", "_event_text_symbol", "_key_names", "_view", "_x_ic"),
@@ -127,11 +131,14 @@ ROOMS_FOR_HOSTING = {
 # A simulated room has no thread of its own, so the waits between real threads use real time.
 # The warning about a slow loop compares real processor times, and the checks of `failover try` limit their own.
 # A server script's process has no member, and the owner of a local socket is a fact about the real system.
-# The screens time their notices and animations for a real player.
+# The screens time their notices and animations for a real player. The network check measures the real network,
+# and its report has the real time of each message.
 CHANCE_AND_TIME = ("random", "time", "secrets", "uuid", "os.urandom", "psutil")
 KNOW_THE_WORLD = {
     f"failover/{name}.py"
     for name in (
+        "logs",
+        "doctor/checks",
         "node/runtime/surroundings",
         "node/runtime/disk_writer",
         "node/runtime/fitness",
@@ -280,6 +287,8 @@ def http_server_breaks(tree: ast.AST) -> Iterator[str]:
 def game_breaks(tree: ast.AST, path: str) -> Iterator[str]:
     for name in imported(tree):
         if (path, name) in SHARED_WITH_THE_GAME or ("party" in path and name in PUBLIC_IN_ROOMS):
+            continue
+        if name.removeprefix("failover.ui.") in failover.ui.__all__:
             continue
         if path.startswith("demo_game/client/") and within(name, "pyglet", "rich", "click"):
             yield f"the client imports {name}, which belongs to a front end"

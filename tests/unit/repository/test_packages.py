@@ -13,7 +13,7 @@ from tests.unit.repository.support.syntax import parse, walk
 # The modules and subpackages of each package, lowest layer first. None may import a name to its right.
 ORDERS = {
     "failover": "ids errors logs inherited_files util events encoding raft storage net state settings messages"
-    " node member member_thread witness __init__ machines http worlds rooms hosting packaged ui testing"
+    " node doctor member member_thread witness __init__ machines http worlds rooms hosting packaged ui testing"
     " service sidecar cli __main__",
     "failover.net": "message_log datagram rate_limit compression addresses host_names link_profiles settings"
     " secrets interfaces sockets named_transport crypto relay tickets frames diagnostics lan port_mapping"
@@ -37,9 +37,10 @@ ORDERS = {
     "failover.hosting.client": "terminal_modes browser command connections runner",
     "failover.hosting.player": "child setup process loops matches server dialer waits phases readiness advice"
     " supervisor handle",
-    "failover.ui": "launcher start_model overlay_model transcript shared_input console terminal theme layout"
-    " screen start_view overlay_view pygame pyglet_keyboard pyglet launch_terminal launch_window launching"
-    " __init__",
+    "failover.ui": "launcher start_model overlay_model redaction network_check screen_launcher transcript"
+    " shared_input console terminal theme layout screen network_view start_view overlay_view pygame"
+    " pyglet_keyboard pyglet launch_terminal launch_window launching __init__",
+    "failover.doctor": "checks report verdict __init__",
     "failover.testing": "checkers linearizability determinism checked simulation tryout __init__",
     "demo_game": "portability rules table replay play client terminal showcase party window cli __main__",
     "demo_game.window": "macos_quit drawing data screens showcase party *",

@@ -24,6 +24,7 @@ class Window:
     """A start screen whose launcher is this object."""
 
     has_server = False
+    has_check = False
     hidden = ()
     now = 0
 
@@ -35,7 +36,7 @@ class Window:
         self.requests = []
         self.toolkit = FakeToolkit()
         self.model = StartModel(self)
-        self.view = StartView(self.model, self.toolkit, Theme(), "Bids")
+        self.view = StartView(self.model, self, self.toolkit, Theme(), "Bids")
         self.draw()
 
     def load_name(self):

@@ -25,6 +25,7 @@ from functools import partial
 from failover.errors import LossNotAccepted, Refused, Superseded
 from failover.events import GenerationBegan
 from failover.ids import GENERATION_SIZE, Generation, LogEnd, LogIndex, MemberId, Term
+from failover.logs import remembering
 from failover.node.bootstrap.fallback import NOTE_FALL_BACK_NOW, NOTE_FALLBACK
 from failover.node.bootstrap.history_notes import (
     LOG_ENDS_MAX,
@@ -54,7 +55,7 @@ from failover.state.log_records import (
 from failover.state.versions import decode_records
 from failover.util.trio_tools import ki_protected
 
-log = logging.getLogger("failover")
+log = remembering(logging.getLogger("failover"))
 
 LOG_END_EXPIRY_S = 5.0
 """A member that has not announced the end of its log for this many seconds no longer counts as a survivor."""

@@ -10,7 +10,7 @@ import trio
 
 import failover
 from demo_game.client.error_text import opening_error
-from failover.cli import doctor_checks, doctor_report
+from failover.doctor import checks, report
 from failover.net import sockets
 from failover.net.addresses import Address
 from failover.net.lan import lan_sockets
@@ -71,5 +71,5 @@ async def test_opening_a_code_warns(is_denied, caplog):
 
 
 async def test_the_doctor_names_the_permission_instead_of_the_firewall(is_denied, autojump_clock):
-    advice = " ".join(doctor_report.advice(await doctor_checks.examine((), 0)))
+    advice = " ".join(report.advice(await checks.examine((), 0)))
     assert (PERMISSION in advice, "firewall" in advice) == (is_denied, not is_denied)

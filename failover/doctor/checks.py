@@ -1,4 +1,4 @@
-"""Takes the network measurements for `failover doctor`. `doctor_report` interprets them."""
+"""Takes the network measurements, which `report` and `verdict` interpret."""
 
 import os
 import socket
@@ -55,6 +55,7 @@ class Findings:
     relays: dict[RelayName, RelayProbe] = field(default_factory=dict)
     sightings: list[Sighting] = field(default_factory=list)
     mapping: Mapping | MappingFailed | None = None
+    """None if the router was not asked."""
     is_mapping_removed: bool = True
     guest_addresses: tuple[Address, ...] = ()
     """Where a game that started now would serve phones, best first."""
@@ -64,7 +65,7 @@ class Findings:
 
 
 @ki_protected
-async def examine(relays: Sequence[RelayName], port: int) -> Findings:
+async def examine(relays: Sequence[RelayName], port: int, *, may_map: bool = True) -> Findings:
     """Check the socket on `port`, which may be 0 for any port, and then run the other checks concurrently."""
     findings = Findings(port)
     try:
@@ -79,7 +80,8 @@ async def examine(relays: Sequence[RelayName], port: int) -> Findings:
             async with open_unwrapping_nursery() as nursery:
                 nursery.start_soon(_check_lan, findings)
                 nursery.start_soon(_check_relays, relays, findings)
-                nursery.start_soon(_check_mapping, findings)
+                if may_map:
+                    nursery.start_soon(_check_mapping, findings)
     if is_lan_denied(ALL_IPV4):
         findings.is_lan_denied, findings.lan_problem = True, "macOS denies the Local Network permission"
     return findings

@@ -1,10 +1,11 @@
-"""Turns the measurements of `failover doctor` into one line per check, and into advice for a player."""
+"""Turns the measurements into one line per check, and into the advice of `failover doctor`."""
 
 from enum import Enum, auto
+from ipaddress import ip_address
 from itertools import combinations
 from typing import NamedTuple
 
-from failover.cli.doctor_checks import GUEST_PORTS, Findings
+from failover.doctor.checks import GUEST_PORTS, Findings
 from failover.net.lan.lan_sockets import ALLOW_LAN
 from failover.net.port_mapping.protocol import Mapping, MappingFailed, NoPublicAddress, NotBehindNat
 
@@ -51,7 +52,8 @@ def nat_of(findings: Findings) -> Nat:
     """Classify the NAT. The result is certain only if two relays have seen the same socket."""
     seen = findings.sightings
     if not seen:
-        return Nat.NONE if isinstance(findings.mapping, NotBehindNat) else Nat.UNKNOWN
+        is_public = any(each.version == 4 and each.is_global for each in map(ip_address, findings.local_ips[:1]))
+        return Nat.NONE if is_public or isinstance(findings.mapping, NotBehindNat) else Nat.UNKNOWN
     if all(each.public.ip in findings.local_ips for each in seen):
         return Nat.NONE
     pairs = [(a, b) for a, b in combinations(seen, 2) if a.local_port == b.local_port]
@@ -127,7 +129,8 @@ def _describe_nat(findings: Findings) -> tuple[Grade, str]:
 
 def _describe_mapping(findings: Findings) -> tuple[Grade, str]:
     mapping = findings.mapping
-    assert mapping is not None
+    if mapping is None:
+        return Grade.SKIP, "turned off in this game"
     if isinstance(mapping, NotBehindNat):
         return Grade.SKIP, f"not needed, because {mapping.cause}"
     if not isinstance(mapping, Mapping):
