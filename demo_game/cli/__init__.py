@@ -13,7 +13,7 @@ import click
 
 from demo_game.play.ending_signals import handle_console_close
 from demo_game.play.join_errors import explain_unreachable
-from demo_game.play.network_text import WITH_OPTION
+from demo_game.play.network_text import IN_TERMINAL
 
 _COMMANDS: Final = {
     "menu": "menu",
@@ -104,7 +104,7 @@ def _explained(error: Exception) -> str | None:
     """Return the cause and the remedy of a failed join in a player's words, or None for other errors."""
     from failover import Unreachable  # noqa: PLC0415 - a top-level import would delay the window
 
-    return explain_unreachable(error, WITH_OPTION) if isinstance(error, Unreachable) else None
+    return explain_unreachable(error, IN_TERMINAL) if isinstance(error, Unreachable) else None
 
 
 class _OneLineUsageError(click.ClickException):

@@ -292,7 +292,6 @@ def _concerns_player(record: logging.LogRecord) -> bool:
 
 def window_settings(options: dict[str, Any]) -> DisplayOptions:
     """Build the window settings from the command-line options."""
-    given = {"--relay": options["relay"] is not None, "--map-port": options["map_port"]}
     return DisplayOptions(
         size=options["window"],
         sound=not options["no_sound"],
@@ -302,7 +301,8 @@ def window_settings(options: dict[str, Any]) -> DisplayOptions:
         probe=options["probe"],
         place=options["place"],
         shots=options["shots"],
-        overrides=tuple(option for option, is_given in given.items() if is_given),
+        relay=options["relay"],
+        map_port=options["map_port"],
     )
 
 

@@ -2,7 +2,7 @@
 
 import failover
 from demo_game.play.join_errors import explain_unreachable
-from demo_game.play.network_text import IN_SETTINGS
+from demo_game.play.network_text import IN_WINDOW
 
 
 def opening_error(error: BaseException) -> str:
@@ -13,7 +13,7 @@ def opening_error(error: BaseException) -> str:
         case failover.StorageInUse():
             return "This game is already open in another window."
         case failover.Unreachable():
-            return explain_unreachable(error, IN_SETTINGS)
+            return explain_unreachable(error, IN_WINDOW)
         case _:
             return one_line(error)
 

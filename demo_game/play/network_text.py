@@ -1,12 +1,23 @@
 """Wording for the reach of a short code and for a fragile network, shared by the window and the terminal."""
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     import failover
 
-IN_SETTINGS, WITH_OPTION = "in Settings", "with --relay"
-"""How a player sets the relay in the window and on the command line, as the end of "set a relay ..."."""
+
+class Controls(NamedTuple):
+    """How a player reaches the network options."""
+
+    relay: str
+    """The end of "set a relay ..."."""
+    map_port: str
+    """The instruction for turning on port mapping."""
+
+
+SWITCH = "Play with friends in other homes"
+IN_WINDOW = Controls("in Settings", f'turn on "{SWITCH}" in the menu')
+IN_TERMINAL = Controls("with --relay", "pass --map-port")
 WARN_AFTER_S = 5.0
 """How long a game must be unable to survive a crash before the players are warned.
 
@@ -43,12 +54,14 @@ def relay_problem(relay: failover.RelayStatus) -> tuple[str, str]:
     return _RELAY_PROBLEMS.get(relay.cause, (relay.problem, ""))
 
 
-def code_reach(relay: failover.RelayStatus | None, how: str, *, maps_port: bool = False) -> str:
-    """Describe where the short code works. `how` is `IN_SETTINGS` or `WITH_OPTION`."""
+def code_reach(relay: failover.RelayStatus | None, controls: Controls, *, maps_port: bool = False) -> str:
+    """Describe where the short code works."""
     if relay is None and maps_port:
         return "Works on this network only. Friends in other homes can try the ticket."
     if relay is None:
-        return f"Works on this network only. To play over the internet, set a relay {how} and host a new game."
+        return (
+            f"Works on this network only. For internet play, {controls.map_port}, or set a relay {controls.relay}."
+        )
     if relay.is_connected:
         return f"Works over the internet, for friends who set the relay {relay.name}."
     cause, remedy = relay_problem(relay)

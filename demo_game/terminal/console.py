@@ -22,7 +22,7 @@ from demo_game.client.error_text import one_line
 from demo_game.client.host_changes import HostChange
 from demo_game.client.split import split_text
 from demo_game.play.host_change_text import OFFLINE, OTHER_IS_PAUSED, WHY_WAIT, awaited_players, undone_removals
-from demo_game.play.network_text import WITH_OPTION, code_reach
+from demo_game.play.network_text import IN_TERMINAL, code_reach
 from demo_game.portability import stdin_is_terminal
 from demo_game.table.commands import Back
 from demo_game.table.table import Phase
@@ -61,7 +61,7 @@ def invitation_with(ticket: str) -> str:
 def code_lines(code: str, relay: failover.RelayStatus | None, *, maps_port: bool) -> tuple[str, str]:
     """Return a line with the short code, and a line that explains where the code works."""
     where = "anywhere" if relay is not None and relay.is_connected else "on this network"
-    reach = code_reach(relay, WITH_OPTION, maps_port=maps_port)
+    reach = code_reach(relay, IN_TERMINAL, maps_port=maps_port)
     return f"Players {where} can join with the code:  {code}", f"  {reach}"
 
 

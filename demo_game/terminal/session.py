@@ -8,7 +8,7 @@ import failover
 from demo_game.client.client import REMOVED, Client
 from demo_game.client.config import SessionConfig
 from demo_game.play.ending_signals import handling_shutdown_signals
-from demo_game.play.network_text import WITH_OPTION, code_reach
+from demo_game.play.network_text import IN_TERMINAL, code_reach
 
 TICK_S = 0.1
 """The longest wait between two polls. On Windows, a signal is handled only when a wait ends."""
@@ -82,7 +82,7 @@ def play_headless(config: SessionConfig, output: Callable[[str], None]) -> None:
         if ticket and client.code not in ("", code) and client.status is not None:
             code = client.code
             output(f"Short code: {code}")
-            output(code_reach(client.status.relay, WITH_OPTION, maps_port=config.map_port))
+            output(code_reach(client.status.relay, IN_TERMINAL, maps_port=config.map_port))
         return True
 
     run_client(config, print_invitation, output)

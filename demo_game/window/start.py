@@ -42,8 +42,8 @@ class DisplayOptions:
     probe: Path | None = None
     place: tuple[int, int] | None = None
     shots: Path | None = None
-    overrides: tuple[str, ...] = ()
-    """The network options that were given, which the settings dialog names; see `Saved.overrides`."""
+    relay: str | None = None
+    map_port: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +105,8 @@ def show(display: DisplayOptions, first: LaunchOptions, table: TableOf, named: s
         raise OSError(f"cannot open a window: {text}; use --terminal or --headless") from error
 
     saved = Saved(first.auto)
-    saved.overrides = display.overrides
+    saved.given_relay = display.relay
+    saved.given_map_port = display.map_port
     saved.settings = replace(
         saved.settings,
         animation=display.animation or saved.settings.animation,

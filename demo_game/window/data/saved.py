@@ -97,8 +97,10 @@ class Saved:
         self.problems: dict[str, str] = {}
         """A message for the player about each file that was damaged when it was last read, by file name."""
         self.settings = self._settings()
-        self.overrides: tuple[str, ...] = ()
-        """The command-line options that take precedence over the saved network settings in this run."""
+        self.given_relay: str | None = None
+        """The value of --relay, which takes precedence over the saved relay in this run."""
+        self.given_map_port = False
+        """Whether --map-port has turned on port mapping for this run."""
 
     def read[Contents](self, name: str, kind: type[Contents]) -> Contents:
         """Return the `dict` or the `list` in a JSON file, or an empty one if the file is missing or damaged."""

@@ -1,8 +1,9 @@
-"""The part of the settings dialog that holds the relay and the port mapping switch."""
+"""The part of the settings dialog that holds the relay."""
 
 import os
 from dataclasses import replace
 
+from demo_game.play.network_text import IN_WINDOW
 from demo_game.play.relay_setting import HIDDEN, hide_key, relay_error
 from demo_game.rules.palette import AMBER, QUIET, RED
 from demo_game.window.data.saved import Saved
@@ -39,7 +40,7 @@ class InternetSettings:
         return True
 
     def draw(self, page: Page, box: Box) -> None:
-        """Add the fields, the switch and an explanation or an error to `page`."""
+        """Add the fields and an explanation or an error to `page`."""
         relay, key = self.fields["relay"], self.fields["key"]
         rows = (
             ("relay", "Relay", replace(relay, text=hide_key(relay.text)), "None, for play on this network"),
@@ -49,19 +50,17 @@ class InternetSettings:
             row = Box(box.x, box.y + 48 * number, box.width, 40)
             page.write(label, row.x, row.middle[1], 16.0, QUIET, room=130)
             page.field(name, Box(row.x + 140, row.y, row.width - 140, row.height), shown, placeholder, size=16.0)
-        switch = "On" if self._saved.settings.map_port else "Off"
-        page.choice("map_port", Box(box.x, box.y + 96, box.width, 40), "Port mapping", switch)
-        below = Box(box.x, box.y + 146, box.width, box.height - 146)
+        below = Box(box.x, box.y + 98, box.width, box.height - 98)
         if self._error and self._typed == self._checked:
             page.paragraph(f"{self._error[:1].upper()}{self._error[1:]}.", below, 15.0, RED)
             return
         hint = (
-            "A relay makes your code work over the internet. Without one, port mapping asks your router to let "
-            "in friends who have a ticket. Changes apply to the next game."
+            f"A relay makes your code work over the internet. Without one, {IN_WINDOW.map_port}, and send your "
+            "friends the ticket. Changes apply to the next game."
         )
         y = page.paragraph(hint, below, 15.0, QUIET)
-        if self._saved.overrides:
-            note = f"Overridden for now by {' and '.join(self._saved.overrides)}."
+        if self._saved.given_relay is not None:
+            note = "Overridden for now by --relay."
             page.write(note, box.x, y + 12, 15.0, AMBER, room=box.width)
         elif not relay.text and os.environ.get("FAILOVER_RELAY"):
             note = "While the relay is empty, the game uses FAILOVER_RELAY."

@@ -11,6 +11,7 @@ from demo_game.window.drawing.fields import Field
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
+from demo_game.window.screens.other_homes import CheckCard, add_network_row
 from demo_game.window.screens.overlays import SettingsCard
 from demo_game.window.screens.replays import Replays
 from demo_game.window.screens.rules_card import Rules
@@ -53,7 +54,7 @@ class Menu(Screen):
     def page(self, frame_context: FrameContext) -> Page:
         page = Page(frame_context)
         left = (frame_context.width - 1120) / 2
-        top = (frame_context.height - 720) / 2
+        top = (frame_context.height - 720) / 2 - 16
         below = 0.0
         if self._games:
             below = 40.0
@@ -65,7 +66,8 @@ class Menu(Screen):
             draw_symbols(page, left + 790, top + 104 - 0.6 * below)
         self._play(page, Box(left, top + 168 + below, 540, 432 - below))
         self._join(page, Box(left + 580, top + 168 + below, 540, 432 - below))
-        self._foot(page, left, top + 626)
+        add_network_row(page, Box(left, top + 614, 1120, 40), self._context.saved)
+        self._foot(page, left, top + 666)
         return page
 
     def _error_panel(self, page: Page, right: float, middle: float) -> None:
@@ -119,7 +121,7 @@ class Menu(Screen):
         page.button("join", Box(inner.right - 108, field.y, 108, 44), "Join", kind="main", enabled=enabled)
         y = field.bottom + 30
         if self._error and self._context.typed:
-            y = 22 + page.paragraph(self._error, Box(inner.x, field.bottom + 8, inner.width, 132), 15.0, RED)
+            y = 22 + page.paragraph(self._error, Box(inner.x, field.bottom + 8, inner.width, 176), 15.0, RED)
         self._nearby(page, Box(inner.x, y, inner.width, inner.bottom - y))
 
     def _nearby(self, page: Page, box: Box) -> None:
@@ -168,6 +170,10 @@ class Menu(Screen):
                 context.open_table(listed=self._wants_listing)
             case ["listed"]:
                 self._wants_listing = not self._wants_listing
+            case ["map_port"] if not context.saved.given_map_port:
+                context.saved.change(map_port=not context.saved.settings.map_port)
+            case ["check"]:
+                context.open_overlay(CheckCard(context))
             case ["solo"]:
                 context.open_table(solo=True)
             case ["rejoin", *number]:

@@ -2,7 +2,7 @@
 
 from typing import TYPE_CHECKING
 
-from demo_game.play.network_text import tolerance
+from demo_game.play.network_text import IN_WINDOW, ONLY_LINK, tolerance
 from demo_game.rules.palette import AMBER, GREEN, QUIET, RED, TEXT
 from demo_game.window.data import texts
 from demo_game.window.drawing.page import Box, Page
@@ -52,7 +52,11 @@ class Network(Card):
             room=box.width,
             layer=2,
         )
-        if client.crash_warning:
+        if client.crash_warning == ONLY_LINK:
+            text = f"{ONLY_LINK} Or the others can {IN_WINDOW.map_port}, and rejoin."
+            page.paragraph(text, Box(box.x, y + 56, box.width, 40), 15.0, AMBER, gap=1.3, layer=2)
+            y += 12
+        elif client.crash_warning:
             page.write(client.crash_warning, box.x, y + 66, 15.0, AMBER, room=box.width, layer=2)
         elif client.crash_note:
             page.paragraph(client.crash_note, Box(box.x, y + 56, box.width, 40), 15.0, QUIET, gap=1.3, layer=2)

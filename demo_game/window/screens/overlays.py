@@ -29,7 +29,7 @@ class SettingsCard(Card):
 
     name = "settings"
     heading = "Settings"
-    size = (700.0, 640.0)
+    size = (700.0, 600.0)
 
     def __init__(self, context: ScreenContext) -> None:
         super().__init__(context)
@@ -59,7 +59,7 @@ class SettingsCard(Card):
             return  # stay open to show the error; a second press discards the invalid relay
         if what == "volume":
             self._step_volume(1 if sign == "+" else -1)
-        elif what in ("low_motion", "fullscreen", "map_port"):
+        elif what in ("low_motion", "fullscreen"):
             saved.change(**{what: not getattr(settings, what)})
         elif what == "animation":
             step = 1 if sign == "+" else -1

@@ -37,6 +37,7 @@ from demo_game.window.screens.lobby import Lobby
 from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.network_card import Network
 from demo_game.window.screens.opening import OpeningScreen
+from demo_game.window.screens.other_homes import CheckCard
 from demo_game.window.screens.overlays import ContinueAloneCard, GiveUpCard, Pause, Remove, SettingsCard, SplitCard
 from demo_game.window.screens.replays import Replays
 from demo_game.window.screens.results import Results
@@ -45,10 +46,14 @@ from demo_game.window.screens.running_games import RunningGames
 from demo_game.window.screens.screen import Screen
 from demo_game.window.screens.statistics import StatisticsCard
 from failover import Outage
+from failover.doctor.checks import Findings
 from failover.net.addresses import Address
 from failover.net.lan.lan_sockets import LAN_DENIED
+from failover.net.port_mapping.protocol import ALLOW_MAPPING, MappingFailed
+from failover.net.relay.names import parse
 from failover.node.bootstrap.join_diagnosis import _diagnose_addresses
 from failover.node.discovery import short_codes
+from failover.node.discovery.relay_lookup import RelayProbe
 from failover.node.recovery.interruption import describe_disks
 from failover.node.recovery.pauses.countdown import Wait
 
@@ -426,6 +431,8 @@ def shots() -> Iterator[Shot]:
     yield "settings", at(Menu, None, SettingsCard)
     yield "settings-relay", _with_settings(relay="relay.example.org", relay_key="sesame", map_port=True)
     yield "settings-relay-invalid", _with_settings(relay="sesame@https://relay.example.org/")
+    yield "network-check", at(Menu, None, CheckCard)
+    yield "network-check-result", _then(at(Menu, None, CheckCard), _with_longest_verdict)
     yield "pause", at(Board, played(mine), Pause)
     yield "toasts", _then(at(Board, played(mine)), _toast)
     yield "replay", _replay
@@ -549,6 +556,12 @@ def _with_settings(**settings: Any) -> Callable[[Game], None]:
         game.open_overlay(SettingsCard(game))
 
     return show
+
+
+def _with_longest_verdict(game: Game) -> None:
+    failure = MappingFailed("the router refused", ALLOW_MAPPING)
+    relays = {parse("relay.invalid"): RelayProbe("it does not respond", None, None)}
+    game.top.check._result = Findings(7777, ("10.0.0.2",), lan_problem="blocked", relays=relays, mapping=failure)
 
 
 def _long_name(game: Game) -> None:

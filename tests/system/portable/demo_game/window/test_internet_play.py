@@ -14,6 +14,7 @@ from demo_game.client.config import SessionConfig
 from demo_game.client.error_text import opening_error
 from demo_game.play.network_text import (
     BEHIND,
+    IN_WINDOW,
     ONLY_LINK,
     TOO_MANY_OFFLINE,
     TWO_COMPUTERS,
@@ -25,8 +26,11 @@ from demo_game.play.network_text import (
 )
 from demo_game.window.data.saved import Saved
 from demo_game.window.screens.lobby import Lobby
+from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.network_card import Network
+from failover.doctor.checks import Findings
 from failover.net.addresses import Address
+from failover.net.port_mapping.protocol import Mapping
 from failover.net.relay.client import _REFUSALS, RelayClient
 from failover.node.bootstrap.join_diagnosis import diagnose_no_response
 from tests.support.waiting import wait_for
@@ -64,11 +68,39 @@ def open_table(desk, opened, **how):
 def test_the_settings_are_saved_and_used_and_the_key_is_never_shown(tmp_path, opened, typed):
     desk = in_settings(tmp_path, **typed)
     assert RELAYED in shown(desk) and "sesame" not in shown(desk)
-    desk.press("map_port +")
     desk.press("close")
+    desk.press("map_port")
     restarted = Desk(tmp_path)
     assert open_table(restarted, opened) == (f"sesame@{RELAYED}", True)
     assert "sesame" not in repr((restarted.game.saved.settings, restarted.game.client.config))
+
+
+def test_the_command_line_keeps_the_switch_on(tmp_path):
+    desk = Desk(tmp_path)
+    desk.game.saved.given_map_port = True
+    desk.game.show(Menu(desk.game))
+    desk.press("map_port")
+    assert "--map-port keeps it on" in shown(desk) and not Saved(tmp_path).settings.map_port
+
+
+def test_the_menu_checks_the_network_with_the_saved_relay_and_copies_a_report(tmp_path, monkeypatch):
+    asked = []
+
+    async def examine(relays, port, *, may_map):
+        asked.append(list(map(str, relays)))
+        return Findings(7777, ("192.168.1.10",), mapping=Mapping(Address("11.22.1.1", 7777), 120, "UPnP"))
+
+    monkeypatch.setattr("failover.doctor.checks.examine", examine)
+    desk = Desk(tmp_path)
+    desk.game.show(Menu(desk.game))
+    desk.game.saved.change(relay=RELAYED, relay_key="sesame")
+    desk.press("check")
+    assert "briefly opens a port" in shown(desk) and not asked
+    desk.press("start")
+    desk.game.top.check.wait()
+    assert desk.game.step() and "You can host friends in other homes. To do that, turn on" in shown(desk)
+    desk.press("report")
+    assert asked == [[RELAYED]] and "the router can forward [address]:7777" in desk.clipboard
 
 
 def test_an_empty_setting_leaves_the_relay_to_the_environment_and_the_ticket(tmp_path, opened):
@@ -169,7 +201,8 @@ def relay_client(*, refusal="", addresses=("x",), is_registered=False):
 )
 def test_the_library_diagnoses_reach_the_player_in_plain_words(error, cause, words):
     text = opening_error(error)
-    assert (error.cause, text) == (cause, error.player_text)
+    how = f" For port mapping, the host must {IN_WINDOW.map_port}." if "port mapping" in error.player_text else ""
+    assert (error.cause, text) == (cause, error.player_text + how)
     assert words in text and ":7777" not in text
 
 
@@ -184,7 +217,7 @@ def test_an_unknown_diagnosis_is_shown_as_it_is():
 @pytest.mark.parametrize(
     ("relay", "in_lobby", "in_dialog"),
     [
-        (None, "set a relay in Settings", "No relay"),
+        (None, 'turn on "Play with friends in other homes" in the menu, or set a relay in Settings', "No relay"),
         (RELAY, "Works over the internet", "connected · 23 ms ping"),
         (RELAY_DOWN, "Works only on this network right now", "the relay is not responding"),
     ],
@@ -218,7 +251,9 @@ def test_the_crash_warning_names_a_player_who_has_no_vote_yet():
 
 
 def test_an_unknown_relay_problem_is_shown_as_it_is():
-    assert code_reach(replace(RELAY_DOWN, problem="it is new", cause="new"), "").endswith("right now: it is new.")
+    assert code_reach(replace(RELAY_DOWN, problem="it is new", cause="new"), IN_WINDOW).endswith(
+        "right now: it is new."
+    )
 
 
 @pytest.mark.parametrize(
