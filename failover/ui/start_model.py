@@ -136,9 +136,12 @@ class StartModel:
         prompt = game.prompt if self._launcher.has_server else None
         if isinstance(game, ScriptHosting) and game.is_launched and game.intermission:
             prompt = None  # the overlay has the lobby
-        if prompt is not None and prompt.is_urgent:  # a client's first connection would fail
+        # Between two attempts to start a server that crashes, the prompt is not urgent.
+        is_early = isinstance(game, ScriptHosting) and game.awaits_first_server
+        if prompt is not None and (prompt.is_urgent or is_early):  # a client's first connection would fail
             choices = tuple(each for each in prompt.choices if each.name != "quit")  # `cancel` does that
-            self.prompt = replace(prompt, text=f"{prompt.text} {self._rejection}".strip(), choices=choices)
+            text = f"{prompt.text} {self._rejection}".strip()
+            self.prompt = replace(prompt, text=text, choices=choices, is_urgent=True)
             self.has_ended = isinstance(game, Hosting) and game.has_ended
             room_of(game)._divert_printing(self._on_unread)
             if room_of(game).is_closed:  # `Hosting.is_closed` would need a poll

@@ -77,6 +77,11 @@ class ScriptHosting(Hosting):
         return self._supervisor.launched.offer or prompt
 
     @property
+    def awaits_first_server(self) -> bool:
+        """Whether a match is on, but this computer has not reached any of its servers yet."""
+        return self._role.destination is None and not self.intermission
+
+    @property
     def survives_crash(self) -> bool:
         return super().survives_crash and (not self._supervisor.unable or len(self._able_names()) > 1)
 

@@ -519,18 +519,18 @@ class Supervisor(OwnServer):
         explanation = Explanation()
         self._advance_ending()
         self.unable = unable_computers(link)
-        if link.is_paused or self._role.ending.text:
-            self._settle()
-        elif not link.ending and host is not None and self._dialer is not None:
+        is_settled = link.is_paused or bool(self._role.ending.text)
+        if not is_settled and not link.ending and host is not None and self._dialer is not None:
             tunnel = self._dialer.tunnel
             if tunnel is not None and tunnel is not self._announced and tunnel.peer == host.host:
                 self._announced = tunnel
                 destination = Destination(host, LOOPBACK)
             if not self.matches.has_ended(link.room):  # a server that has ended its match answers no probe
                 explanation = self._waits.explain(host, self.unable)
-            if explanation.problem is not None or tunnel is not None or self.matches.intermission:
-                self._settle()
+            is_settled = explanation.problem is not None or tunnel is not None or bool(self.matches.intermission)
         self._role.publish(destination, *explanation)
+        if is_settled:  # only now, because the thread that this wakes reads the prompt
+            self._settle()
 
     def _settle(self) -> None:
         if not self.settled.done():

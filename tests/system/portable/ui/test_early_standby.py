@@ -112,6 +112,8 @@ def test_a_crash_behind_the_start_screen_is_reported_once_the_player_has_chosen(
     ada.expect("Traceback")
     ada.expect("Press Ctrl.C to go back")
     assert ada.output.count("Traceback") == 1
+    ada.expect("No computer can run the server")
+    assert "Code: " not in ada.output, "the start screen stays between the attempts"
 
 
 def test_a_script_that_is_edited_behind_the_start_screen_is_started_again(start, tmp_path):
