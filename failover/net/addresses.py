@@ -38,6 +38,22 @@ class Address(NamedTuple):
         return f"[{self.ip}]:{self.port}" if ":" in self.ip else f"{self.ip}:{self.port}"
 
 
+class HopLimitedAddress(Address):
+    """A destination for one IPv4 datagram with a low TTL, for hole punching.
+
+    It compares equal to the plain `Address`, so it passes through wrappers, and other transports ignore the TTL.
+    """
+
+    ttl: int
+
+    @classmethod
+    def of(cls, address: Address, ttl: int) -> Address:
+        """Return `address` with this TTL."""
+        limited = cls(*address)
+        limited.ttl = ttl
+        return limited
+
+
 def parse(text: str) -> Address:
     """Parse an address such as "1.2.3.4:5678" or "[2001:db8::1]:5678".
 

@@ -15,7 +15,7 @@ import sys
 import threading
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from typing import Protocol, runtime_checkable
 
 import psutil
@@ -23,7 +23,7 @@ import trio
 
 from failover import inherited_files
 from failover.errors import BadAddress, PortInUse
-from failover.net.addresses import Address
+from failover.net.addresses import Address, HopLimitedAddress
 from failover.net.interfaces import interface_ips, routed_ips
 
 ALL = "::"
@@ -43,6 +43,7 @@ network_cut = threading.Event()
 _new_tuple = tuple.__new__
 """Creates an `Address` without calling its constructor, which is written in Python and takes twice as long."""
 _LOOPBACK = {socket.AF_INET: "127.0.0.1", socket.AF_INET6: "::1"}
+_TTL_OPTIONS = ((socket.IPPROTO_IP, socket.IP_TTL), (socket.IPPROTO_IPV6, socket.IPV6_UNICAST_HOPS))
 _LINUX_IP_MTU_DISCOVER, _LINUX_IP_PMTUDISC_PROBE = 10, 3
 _LINUX_IPV6_MTU_DISCOVER = 23
 """The Linux socket options that set the "do not fragment" flag and ignore the discovered path MTU.
@@ -113,6 +114,8 @@ class UdpTransport:
         self._is_dual = self._is_ipv6 and bind == ALL
         self._sendto = self._socket.sendto
         self._recvfrom = self._socket.recvfrom
+        self._send_lock = threading.Lock()
+        """Keeps another thread's datagram from leaving while the socket's TTL is lowered."""
 
     def send(self, data: bytes, address: Address) -> None:
         """Send one datagram. Errors are counted in `counters` instead of being raised."""
@@ -122,9 +125,23 @@ class UdpTransport:
         if self._is_ipv6 and ":" not in ip:
             ip = f"::ffff:{ip}"
         try:
-            self._sendto(data, (ip, port))
+            with self._send_lock:
+                if type(address) is HopLimitedAddress:
+                    self._send_with_ttl(data, (ip, port), address.ttl)
+                else:
+                    self._sendto(data, (ip, port))
         except (OSError, OverflowError, ValueError) as error:
             self._count("send", error)
+
+    def _send_with_ttl(self, data: bytes, target: tuple[str, int], ttl: int) -> None:
+        """Set both TTL options that the socket accepts: systems differ in which covers dual-stack IPv4."""
+        with ExitStack() as restore:
+            for level, option in _TTL_OPTIONS:
+                with suppress(OSError):
+                    normal = self._socket.getsockopt(level, option)
+                    self._socket.setsockopt(level, option, ttl)
+                    restore.callback(self._socket.setsockopt, level, option, normal)
+            self._sendto(data, target)
 
     def receive_nowait(self) -> tuple[bytes, Address] | None:
         """Return the next datagram and its source, or None. An empty datagram is valid and does not mean EOF."""

@@ -12,11 +12,11 @@ connect as follows:
    the source address that the peer saw, so the member learns its own public address. A member's public and local
    addresses are its *candidates*. It advertises them in handshake initiations and in ADDRESSES frames.
 2. First contact. The initiator sends its handshake to the peer's candidates. Retries also go through up to two
-   relays. Any member that the initiator reaches directly can be a relay. Relayed traffic stays encrypted end to
-   end.
+   relays, and a peer behind a NAT is tried through them first. Any member that the initiator reaches directly can
+   be a relay. Relayed traffic stays encrypted end to end.
 3. Hole punching. While a relay is in use, both sides send several rounds of PINGs to each other's candidates. An
    outgoing PING opens a mapping in the sender's NAT, which lets the other side's next PING in. If no PING gets
-   through, the relay stays in use, and hole punching is retried about every 30 seconds.
+   through, the relay stays in use, and hole punching is retried about once a minute.
 4. Path validation. A path is validated when a PING to an address is answered from that same address. Until then, a
    member sends at most three times as much data to the address as it has received from there. This is QUIC's
    anti-amplification limit.
@@ -34,6 +34,7 @@ responder.py           answers incoming handshakes, including those of joiners
 peer.py                `Peer`: combines the components below, sends messages and dispatches incoming frames
 initiator.py           starts handshakes and retries them
 paths.py               chooses the address to send to, and probes for better ones; path.py describes one path
+hole_punching.py       schedules the PINGs that open a direct path through two NATs
 channels.py            chooses the channel to send on, and expires old ones; traffic.py counts their datagrams
 context.py             the state that all peers share; timings.py has the timeouts
 relay.py               forwards datagrams between members that cannot reach each other

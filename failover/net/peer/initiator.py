@@ -30,6 +30,12 @@ HURRIED_S = 1.0
 
 The value is in seconds. See `HandshakeInitiator.hurry`.
 """
+RELAY_FIRST_S = 3.0
+"""How long a handshake between members avoids the peer's NAT, if a relay is likely to connect them.
+
+An initiation that arrives there too early can defeat `hole_punching`. A relay refuses a member that is still
+joining, and this time allows for one retry after `relay.REFUSED_S`.
+"""
 CLAIMED_PER_S, CLAIMED_BURST = 1.0, 24.0
 """The rate limit on handshake initiations to one peer's unverified addresses.
 
@@ -108,6 +114,7 @@ class HandshakeInitiator:
         self._backoff = 0.0
         self._claimed: TokenBucket | None = None
         self._tries = 0
+        self._relay_first_until = -INFINITE
         self.wanted_at = -INFINITE
         """When this member last had something to send to the peer.
 
@@ -138,6 +145,8 @@ class HandshakeInitiator:
         if not self.is_running:
             self._backoff = self._context.timings.handshake_retry_s
             self._tries = 0
+            expects_relay = self._context.relayer.expects_route_to(self._member)
+            self._relay_first_until = now + RELAY_FIRST_S if expects_relay else -INFINITE
             self._initiate(now)
 
     def tick(self, now: float) -> None:
@@ -199,13 +208,15 @@ class HandshakeInitiator:
         """
         paths, addresses = self._paths, self._paths.addresses
         claimed = list(addresses.known) if self._has_ticket else addresses.candidates(self._context.addresses)
+        avoided = paths.to_punch(now) if now < self._relay_first_until else []
+        claimed = [address for address in claimed if address not in avoided]
         active = () if paths.active is None else (paths.active,)
         # Rotate the list on each retry, so that every address is eventually tried even if the limits allow only a
         # few per attempt.
         first = self._tries % len(claimed) if claimed else 0
         direct = list(dict.fromkeys((*active, *claimed[first:], *claimed[:first])))[:TARGETS_MAX]
         direct = [address for address in direct if self._may_try(address, address in claimed, now)]
-        relays = paths.relay_routes(now) if self._tries else []
+        relays = paths.relay_routes(now) if self._tries or (avoided and not active) else []
         return list(dict.fromkeys((*direct, *relays)))
 
     def _may_try(self, address: AnyAddress, is_claimed: bool, now: float) -> bool:

@@ -1,7 +1,7 @@
 """Chooses the network path to one peer, and probes for alternatives.
 
-This module implements path migration and NAT hole punching. It tracks up to four paths, and sends on one of them,
-the *active* path.
+This module implements path migration, and starts `hole_punching`. It tracks up to four paths, and sends on one of
+them, the *active* path.
 
 A valid datagram from a new address is not enough to switch paths, because an attacker along the route could have
 rewritten its source address. The new path must first be *validated*: a PING to its address must be answered from
@@ -22,6 +22,7 @@ to `OutageWatch`, which must assume that a peer behind a VPN is far away.
 
 from collections.abc import Callable
 from ipaddress import ip_network
+from itertools import takewhile
 
 from failover.ids import MemberId, mutable
 from failover.net import frames
@@ -29,6 +30,7 @@ from failover.net.addresses import Address, AnyAddress, RelayedAddress, ip_of, i
 from failover.net.crypto.channel import Channel
 from failover.net.peer.channels import Channels
 from failover.net.peer.context import NetContext
+from failover.net.peer.hole_punching import HolePuncher
 from failover.net.peer.path import Path
 from failover.net.rate_limit import TokenBucket
 from failover.net.transfers.congestion import RoundTripTime
@@ -122,6 +124,13 @@ class PeerAddresses:
         unique = dict.fromkeys((*self.proved, *self.claimed, *self.known))
         return [address for address in unique if is_safe_target(address, own)][:CANDIDATES_MAX]
 
+    def open_to_all(self) -> tuple[Address, ...]:
+        """Return the addresses that need no hole punching.
+
+        A member publishes its mapped and configured addresses before its LAN address, and observed ones after it.
+        """
+        return (*self.proved, *takewhile(_is_public_ipv4, self.known))
+
     def on_lan(self, own: tuple[Address, ...]) -> Address | None:
         """Return the peer's address on the LAN that it appears to share with this member, if any.
 
@@ -133,6 +142,10 @@ class PeerAddresses:
             return None
         lan = ip_network((ours.ip, LAN_PREFIX), strict=False)
         return theirs if ip_of(theirs) in lan else None
+
+
+def _is_public_ipv4(address: Address) -> bool:
+    return ip_of(address).version == 4 and ip_of(address).is_global
 
 
 def _main_private_address(addresses: tuple[Address, ...]) -> Address | None:
@@ -153,6 +166,8 @@ class Paths:
         channels: The peer's channels, which encrypt the PINGs.
         addresses: The addresses to probe when searching for a path.
         relay_routes: Returns the relayed routes to the peer at a given time.
+        is_member: Returns whether the connection is one between members. Joins never use a low TTL.
+        announce: Sends this member's addresses to the peer.
         on_switch: Called when another path becomes the active one.
         wake_at: Requests a call of `tick` no later than the given time.
     """
@@ -165,16 +180,21 @@ class Paths:
         addresses: PeerAddresses,
         *,
         relay_routes: Callable[[float], list[RelayedAddress]],
+        is_member: Callable[[], bool],
+        announce: Callable[[float], None],
         on_switch: Callable[[], None],
         wake_at: Callable[[float], None],
     ) -> None:
         self._context = context
         self._channels = channels
+        self._is_member = is_member
         self._on_switch = on_switch
         self._wake_at = wake_at
         self._assured_s = ASSURED_LEADING_S if context.member < member else ASSURED_FOLLOWING_S
         self.addresses = addresses
         self.relay_routes = relay_routes
+        punch_limit = TokenBucket(PROBES_PER_S, PROBES_BURST, 0.0)  # searches must not starve the first round
+        self.puncher = HolePuncher(self.to_punch, self.ping, announce, wake_at, punch_limit)
         self.active: AnyAddress | None = None
         self.active_since = -INFINITE
         self.known: dict[AnyAddress, Path] = {}
@@ -404,9 +424,14 @@ class Paths:
         Start a path search if one of the addresses is new, or if the peer is not currently reached directly.
         """
         is_new = not set(claimed) <= {*self.addresses.claimed, *self.addresses.known}
+        has_changed = claimed != self.addresses.claimed
         self.addresses.claimed = claimed
         if is_new or not self.is_direct:
             self.start_search(now)
+        if has_changed and not self.is_direct:
+            self.puncher.start(now)
+        elif not self.is_direct:
+            self.puncher.follow(now)
 
     def _doubt(self, now: float) -> None:
         """Check whether the active path still works, because the peer has sent a datagram over another path."""
@@ -448,6 +473,7 @@ class Paths:
             self._probe(now, source)
         if not self.is_direct:
             self.start_search(now)
+            self.puncher.start(now)
 
     def _touch(self, address: AnyAddress) -> Path:
         """Return the path for `address`, creating it if necessary, and mark it as the most recently used."""
@@ -503,6 +529,10 @@ class Paths:
         return now - since >= self._context.timings.path_silence_s
 
     def _activate(self, path: Path, now: float) -> None:
+        if not path.is_relayed:
+            self.puncher.stop()
+        elif self.is_direct:
+            self.puncher.start(now)
         if path.address != self.active:
             self._previous, self.active_since = self.active, now
             self.active = path.address
@@ -523,10 +553,19 @@ class Paths:
     # Searching for paths.
 
     def start_search(self, now: float) -> None:
-        """Probe all candidate addresses several times within the next second."""
+        """Probe the candidate addresses several times within the next second, except those left to `puncher`."""
         self._probe_rounds = [now + delay for delay in PROBE_ROUNDS_S]
         self.deadline = now
         self._wake_at(now)
+
+    def to_punch(self, now: float) -> list[Address]:
+        """Return the peer's addresses that may belong to a NAT that has no mapping for this member."""
+        if not self._is_member():
+            return []
+        recent = [path.address for path in self.known.values() if path.is_valid(now)]
+        working = {self.active, *recent, *self.addresses.open_to_all()}
+        candidates = self.addresses.candidates(self._context.addresses)
+        return [address for address in candidates if _is_public_ipv4(address) and address not in working]
 
     def _search_later(self, now: float) -> None:
         self.deadline = now + SEARCH_INTERVAL_S * (1 + self._context.jitter() / 4)
@@ -534,6 +573,9 @@ class Paths:
 
     def tick(self, now: float) -> None:
         """Send the next round of probes if it is due."""
+        if self._channels.sending is None:
+            self.puncher.stop()
+        self.puncher.tick(now)
         if now < self.deadline:
             return
         if self._channels.sending is None:
@@ -578,8 +620,9 @@ class Paths:
         targets: list[AnyAddress] = [*self.addresses.candidates(self._context.addresses), *relays]
         if self.active is not None and is_doubted:
             targets.insert(0, self.active)
+        left_to_puncher = [] if self.is_direct else self.to_punch(now)
         for target in dict.fromkeys(targets):
-            if target != self.active or is_doubted:
+            if target not in left_to_puncher and (target != self.active or is_doubted):
                 self._probe(now, target)
 
     def _probe(self, now: float, address: AnyAddress | None = None) -> None:

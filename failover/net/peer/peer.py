@@ -91,6 +91,8 @@ class Peer:
             self.channels,
             self.addresses,
             relay_routes=partial(context.relayer.routes_to, self),
+            is_member=lambda: self.role is PeerRole.MEMBER and not self.is_foreign,
+            announce=self._send_addresses,
             on_switch=self._on_path_switch,
             wake_at=self._wake_at,
         )
@@ -123,6 +125,13 @@ class Peer:
     def is_direct(self) -> bool:
         """Whether the peer is reached without a relay."""
         return self.paths.is_direct
+
+    @property
+    def may_relay(self) -> bool:
+        """Whether the peer is reached directly, or probably will be after the first handshake."""
+        if self.paths.active is None:
+            return bool(self.addresses.open_to_all())
+        return self.is_direct and self.is_connected
 
     @property
     def _exchanges_messages(self) -> bool:
@@ -248,9 +257,14 @@ class Peer:
         """
         if self.is_foreign or self.role is PeerRole.FORMER:
             return
-        self.emit(frames.candidate_addresses(self.context.candidates()), now, is_critical=True)
+        self._send_addresses(now)
         if not self.paths.is_direct or self.paths.is_suspect(now):
             self.paths.start_search(now)
+        if not self.paths.is_direct:
+            self.paths.puncher.start(now)
+
+    def _send_addresses(self, now: float) -> None:
+        self.emit(frames.candidate_addresses(self.context.candidates()), now, is_critical=True)
 
     def ping(self, now: float, channel: Channel | None = None) -> None:
         """Send a PING to check that the peer is reachable and to measure the round-trip time."""
@@ -661,6 +675,7 @@ class Peer:
             self.idle_at,
             self.channels.deadline,
             self.paths.deadline,
+            self.paths.puncher.deadline,
             self.initiator.deadline,
             self.sender.deadline,
             self.receiver.deadline,

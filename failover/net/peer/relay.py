@@ -48,6 +48,10 @@ class Hop(Protocol):
     def is_connected(self) -> bool:
         """Whether the member is responsive."""
 
+    @property
+    def may_relay(self) -> bool:
+        """Whether the member can relay datagrams now, or probably can soon."""
+
     def emit(self, content: bytes, now: float, *, is_critical: bool = False, is_relaying: bool = False) -> bool:
         """Encrypt frames and send them to the member as one datagram. Return False if that is not possible."""
 
@@ -108,6 +112,11 @@ class Relayer:
         ]
         by_members = [route for _, route in sorted(routes) if self._refused.get(route, now) <= now]
         return by_server + by_members[:RELAYS_MAX]
+
+    def expects_route_to(self, member: MemberId) -> bool:
+        """Return whether some relay is likely to reach `member` soon, even if it has just refused to."""
+        others = (hop for hop in self._members.values() if hop.member != member)
+        return self.server is not None or any(hop.may_relay for hop in others)
 
     def was_refused(self, route: RelayedAddress, now: float) -> bool:
         """Return whether a relay has reported within the last few seconds that it cannot use this route."""

@@ -84,7 +84,7 @@ class OwnAddress:
         mapped, local = list(map(str, self._mapped)), list(map(str, self._local))
         outside = [str(self._public_address)] if self._public_address is not None else []
         # A ticket has room for only the first few addresses. Put the public address before all but one of the LAN
-        # addresses, so that both kinds fit.
+        # addresses, so that both kinds fit. `PeerAddresses.open_to_all` relies on this order too.
         addresses = dict.fromkeys((*mapped, *self._startup.given, *local[:1], *outside, *local[1:]))
         return replace(self._startup.info, addresses=tuple(addresses)[:ADDRESSES_MAX])
 

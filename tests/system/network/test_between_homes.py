@@ -31,6 +31,7 @@ SWITCH = "Play with friends in other homes"
 NAMES = ("Ada", "Ben", "Cyn")
 KINDS = {
     "Ordinary": lambda: Home(Router.CONE),
+    "Tracking": lambda: Home(Router.TRACKING),
     "Symmetric": lambda: Home(Router.RANDOM),
     "Carrier-grade": lambda: Home(Router.CONE, carrier=Router.RANDOM),
 }

@@ -50,12 +50,13 @@ def opener(homes: Homes, sockets: list[socket.socket]):
     [
         ((Router.CONE, Router.CONE), True),
         ((Router.CONE, Router.RANDOM), False),
+        ((Router.TRACKING, Router.TRACKING), False),
         ((Router.RANDOM, Router.RANDOM), False),
         ((Home(Router.CONE, carrier=Router.CONE), Router.CONE), True),
         ((Home(Router.CONE, carrier=Router.RANDOM), Router.CONE), False),
     ],
 )
-def test_hole_punching_succeeds_only_if_neither_nat_is_symmetric(open_homes, sockets, routers, is_punched):
+def test_plain_hole_punching_succeeds_only_between_cone_nats(open_homes, sockets, routers, is_punched):
     homes = open_homes(*routers, Router.NONE)
     open_socket = opener(homes, sockets)
     a, b, common = (open_socket(place) for place in homes.members)

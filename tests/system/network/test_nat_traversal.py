@@ -1,9 +1,13 @@
 """Real members behind NATs connect directly if hole punching succeeds, and otherwise through a relaying member."""
 
+from itertools import combinations
+
 import pytest
 
 from tests.support.instrumentation import RELAXED
+from tests.support.tiers import long_after
 from tests.system.network.support.homes import Home, Router
+from tests.system.network.support.links import Route
 from tests.system.processes.support.cluster_checks import check_exactly_once, under_load, wait_for_commits
 from tests.system.support.children import Child
 from tests.system.support.cluster import Cluster
@@ -47,6 +51,28 @@ def test_members_behind_two_cone_nats_connect_directly(open_homes, play_in, tmp_
             beat((a, b, public), 20)
     assert a.ask("status")["members"][cluster.ids[b]][1]
     assert check_exactly_once(cluster, tmp_path) > 30
+
+
+TRACKING_HOMES = {
+    "two": lambda: [Router.TRACKING] * 2,
+    "three": lambda: [Router.TRACKING] * 3,
+    "double NAT": lambda: [Router.TRACKING, Home(Router.TRACKING, carrier=Router.TRACKING)],
+}
+
+
+@pytest.mark.parametrize("kind", long_after(1, TRACKING_HOMES))
+def test_members_behind_tracking_nats_survive_the_only_public_member(open_homes, play_in, tmp_path, kind):
+    homes = open_homes(Router.NONE, *TRACKING_HOMES[kind]())
+    homes.emulate(Route(delay_s=0.02))
+    cluster = play_in(homes)
+    public, *guests = cluster.members
+    for one, other in combinations(guests, 2):
+        wait_for_paths(cluster, one, other, "direct")
+    public.kill()
+    cluster.forget_member(public)
+    with under_load(*guests):
+        beat(tuple(guests), 20)
+    assert check_exactly_once(cluster, tmp_path) > 10
 
 
 def test_members_behind_symmetric_nats_use_a_relay_and_survive_its_crash(open_homes, play_in, tmp_path):

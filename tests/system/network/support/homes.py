@@ -33,18 +33,16 @@ The routers are nftables rules, and test_homes.py verifies them with plain socke
   ports that the member has sent to.
 - `RANDOM` is `masquerade fully-random`, a symmetric NAT that uses a different public port for each destination.
   Hole punching fails between two of these.
+- `TRACKING` is `CONE` without a firewall for the router itself, so the kernel tracks an unsolicited datagram as a
+  connection. For 30 s after it, the member's datagrams to that sender leave from a different port.
 - `NONE` has no NAT, and its members have public addresses.
-
-The NATs drop unsolicited datagrams. If a router responded to one instead, the kernel would track it as a
-connection and assign a different source port to the member's datagrams for that peer. The peer that sent first
-would then miss the hole.
 """
 
 import itertools
 import socket
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, field
-from enum import Enum
+from enum import Enum, auto
 from typing import Any
 
 from tests.support.waiting import DEADLINE_S, wait_for
@@ -63,9 +61,10 @@ FIRST_HOST = 10
 class Router(Enum):
     """The kind of NAT in front of a home. The module docstring describes each kind."""
 
-    CONE = "masquerade"
-    RANDOM = "masquerade fully-random"
-    NONE = ""
+    CONE = auto()
+    RANDOM = auto()
+    TRACKING = auto()
+    NONE = auto()
 
 
 @dataclass(eq=False)
@@ -311,7 +310,11 @@ def _start_nat(namespace: str, router: Router, address: str, gateway: str) -> No
     """Configure a router's `wan` interface, and translate the traffic that leaves through it."""
     ip(namespace, "link set wan up", f"addr add {address}/24 dev wan", f"route add default via {gateway}")
     set_kernel_values(namespace, _FORWARDING)
-    run(*inside(namespace), "nft", "-f", "-", text=_RULES.format(masquerade=router.value))
+    rules = _RULES.format(
+        masquerade="masquerade fully-random" if router is Router.RANDOM else "masquerade",
+        unsolicited="accept" if router is Router.TRACKING else "drop",
+    )
+    run(*inside(namespace), "nft", "-f", "-", text=rules)
 
 
 def _wait_until_plugged_in(what: Place | Home) -> None:
@@ -372,7 +375,7 @@ table ip router {{
     }}
     chain input {{
         type filter hook input priority filter
-        iifname wan ct state != {{ established, related }} drop
+        iifname wan ct state != {{ established, related }} {unsolicited}
     }}
 }}
 """
