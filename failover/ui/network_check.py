@@ -88,7 +88,7 @@ class NetworkCheck:
         packed = ", packed" if getattr(sys, "frozen", False) else ""
         body = [
             f"failover {failover.__version__}, Python {platform.python_version()}, {platform.system()}{packed}",
-            f"Port mapping is {'on' if is_switched_on and self._may_map else 'off'}.",
+            f"The game {'asks' if is_switched_on and self._may_map else 'does not ask'} the router for a port.",
             "",
             *self.verdict(is_switched_on=is_switched_on),
             "",

@@ -5,9 +5,8 @@ from collections.abc import Callable
 from failover.ui.layout import GAP, SMALL_SIZE, Button, Card, CardBuilder, Rect, Style
 from failover.ui.network_check import SWITCH
 from failover.ui.screen import Toolkit
-from failover.ui.screen_launcher import REPORT_NOTICE, SWITCH_NOTICE, ScreenLauncher
+from failover.ui.screen_launcher import CHECK, REPORT_NOTICE, SWITCH_NOTICE, ScreenLauncher
 
-CHECK = "Check my network"
 PURPOSE = "The check finds out whether you can host friends in other homes."
 CHECK_WIDTH = 136
 ROW_HEIGHT = 24

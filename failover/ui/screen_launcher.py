@@ -15,9 +15,14 @@ from failover.ui.network_check import SWITCH, NetworkCheck
 from failover.ui.overlay_model import OWN_SOCKETS
 from failover.ui.redaction import redacted
 
+CHECK = "Check my network"
 SWITCH_NOTICE = "This switch opens a port in your router during a game."
-REPORT_NOTICE = "The report has the results and the recent log, but no code, ticket or public address."
+REPORT_NOTICE = "The report has a recent log with the players' names, but no code, ticket or public address."
 _TURN_ON = f'turn on "{SWITCH}" on the start screen'
+_JOIN_ADVICE = (
+    f'the host must {_TURN_ON}, and send a new ticket. If it is on already, use "{CHECK}" to find a friend who '
+    "can host"
+)
 
 
 class ScreenLauncher(Launcher):
@@ -77,7 +82,7 @@ class ScreenLauncher(Launcher):
         try:
             game = self._open_with(port_mapping=is_on).open(name, target)
         except Unreachable as error:
-            text = error.player_text.replace(OTHER_HOMES, f"the host must {_TURN_ON}, and send a new ticket")
+            text = error.player_text.replace(OTHER_HOMES, _JOIN_ADVICE)
             raise Unreachable(*error.args, cause=error.cause, player_text=text) from error
         link = room_of(game)._link
         link.crash_warning.remedy = f"the other players can restart the game, and {_TURN_ON}"

@@ -58,7 +58,7 @@ class CheckCard(Card):
         page.button("start", start, label, kind="quiet" if paragraphs else "main")
         if paragraphs:
             copy = Box(start.right + 14, start.y, box.width - start.width - 14, start.height)
-            under = "The results and the recent log, without codes or public addresses"
+            under = "Has the players' names, but no code or public address"
             page.button("report", copy, "Copy a report for the game's author", under)
 
     def act(self, name: str) -> None:

@@ -149,6 +149,7 @@ def test_a_failed_join_names_the_switch_only_if_there_is_one(share_hosting, addr
     window.model.code = "K7QF-3MDA"
     window.click("join")
     wait_for(lambda: window.model.poll() or window.model.error)
+    assert ('If it is on already, use "Check my network"' in window.model.error) is (port_mapping is None)
     assert (f'the host must turn on "{SWITCH}" on the start screen' in window.draw()) is (port_mapping is None)
 
 

@@ -137,5 +137,5 @@ def test_ctrl_c_goes_back_although_windows_also_ends_the_read(monkeypatch):
     terminal.keyboard.send_lines_to(lambda line: None)
     monkeypatch.setattr(terminal.keyboard, "ask", Mock(return_value=""))
     model = Mock(saved=[], is_listed=False, listed=None, poll=Mock(side_effect=KeyboardInterrupt))
-    assert terminal._ask_for_game(model) is None
+    assert terminal._ask_for_game(model, Mock(has_switch=False, has_check=False)) is None
     assert console.Keyboard.ask(terminal.keyboard, "Enter a code: ") == "1"
