@@ -119,6 +119,12 @@ def mark_only_copy(path: Path) -> None:
     _write_atomically(path.with_suffix(".keep"), ())
 
 
+def keep_latest(storage: Path) -> None:
+    """Make a storage file's latest archive count as one with play, if there is one."""
+    for archive in _archives_of(storage)[-1:]:
+        mark_only_copy(archive.path)
+
+
 def unmark_only_copy(path: Path) -> None:
     """Undo `mark_only_copy`. If that fails, the archive is merely kept for longer."""
     with suppress(OSError):

@@ -23,6 +23,28 @@ class DropWatch:
 
         A member applies its stored log only once it knows it to be committed, and a snapshot can arrive first.
         """
+        self.given_up: RoomView | None = None
+        """The state that a rejoin has archived, until the member has caught up with the other copy of the game.
+
+        That copy's own history is of no use, because this player may have had no vote in it before the drop.
+        """
+
+    def on_rejoin(self, last: RoomView) -> None:
+        """Record that the member has reopened, to join another copy of the game."""
+        if self.given_up is None:
+            self.given_up = self._later_of(last)
+
+    def find_after_rejoin(self, member: Member[RoomView], stored_index: int) -> Drop | None:
+        """Once the member has caught up, return what the other copy lacks. `given_up` remains only if it does."""
+        if self.given_up is None:
+            return None
+        view = member.state
+        drop = self.find_in_log(member, stored_index)
+        if drop is None and (paths := dropped_by_host(self._schema, self.given_up.room, view.room)):
+            drop = Drop(view.last_drop.index if view.last_drop else view.index, paths, {member.id})
+        if drop is None:
+            self.given_up = None
+        return drop
 
     def find_in_log(self, member: Member[RoomView], stored_index: int) -> Drop | None:
         """Return an applied drop that must be reported. `stored_index` is where the log ended at the opening."""
@@ -31,8 +53,7 @@ class DropWatch:
 
     def find_in_snapshot(self, member: Member[RoomView], stored_index: int, replaced: RoomView) -> Drop | None:
         """Like `find_in_log`, once the member has restored a snapshot that it has not stored yet."""
-        before = self.saved if self.saved is not None and self.saved.index >= replaced.index else replaced
-        self.saved = None
+        before = self._later_of(replaced)
         if before.last_drop is not None and self._is_unreported(before.last_drop, member, stored_index):
             return before.last_drop
         paths = dropped_by_host(self._schema, before.room, member.state.room)
@@ -40,9 +61,14 @@ class DropWatch:
         drop = Drop(intact_index + 1, paths, {each.id for each in before.room.people})
         return drop if paths and self._is_unreported(drop, member, stored_index) else None
 
+    def _later_of(self, applied: RoomView) -> RoomView:
+        """Return the latest state of a history that is being replaced."""
+        saved = self.saved
+        self.saved = None
+        return saved if saved is not None and saved.index >= applied.index else applied
+
     def _is_unreported(self, drop: Drop, member: Member[RoomView], stored_index: int) -> bool:
         # A lower index means an earlier drop only in the stored log, because a rejoin can shorten the history.
         if drop.index == self.reported_index or drop.index <= min(self.reported_index, stored_index):
             return False
-        # A member that joins another copy of the game stores that copy's snapshots before the link is attached.
         return member.id in drop.people and MemberInternals(member).log_status().snapshot_index < drop.index

@@ -165,11 +165,11 @@ class Link:
 
     def attach(self, member: Member[RoomView]) -> None:
         """Switch to a newly opened member, before `run` and before any of its events is passed to `on_event`."""
+        if self._run:
+            self.drops.on_rejoin(self._member.state)
         self._member = member
         self.id = member.id
         self._run += 1
-        if self._run > 1:  # the member has joined another copy of the game
-            self.drops.saved = None
         self._stored_index = member.status().durable_index
         self.connectivity.on_opened(member)
         MemberInternals(member).watch_refusals(self.on_refused)
@@ -310,7 +310,8 @@ class Link:
             self.inbox.kicked.add(guest.id)
         self.guest_url.on_code(room.guest_code)
         self.live.forget_disconnected(room)
-        if drop := self.drops.find_in_log(self._member, self._stored_index):
+        drop = self.drops.find_after_rejoin(self._member, self._stored_index)
+        if drop := drop or self.drops.find_in_log(self._member, self._stored_index):
             self._on_drop(drop)
             return
         try:
@@ -319,6 +320,8 @@ class Link:
             self.on_misfit(error)
 
     def _may_store_snapshot(self, replaced: RoomView | None) -> bool:
+        if self.drops.given_up is not None:  # the rejoin's archive has the values
+            return True
         if replaced is None:
             drop = self.drops.find_in_log(self._member, self._stored_index)
         else:

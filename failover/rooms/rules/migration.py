@@ -174,10 +174,12 @@ def dropped_by_host(schema: Schema, before: RoomState, after: RoomState) -> list
 
     The host then has failover 0.7.0, or has taken an older copy of the game for an edit.
     """
-    if before.types == after.types or (before.version, before.match) != (after.version, after.match):
+    if before.types == after.types or before.version != after.version:
         return []
-    parts = [("state", schema.codec.layout, before.game, after.game)]
-    if schema.lobby is not None:
+    parts = []
+    if before.match == after.match:
+        parts.append(("state", schema.codec.layout, before.game, after.game))
+    if schema.lobby is not None:  # it outlasts a match
         parts.append(("lobby", schema.lobby.layout, before.lobby, after.lobby))
     dropped = []
     for name, layout, old, new in parts:

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from failover import FailoverError
-from failover.node.bootstrap.archives import archive_storage
+from failover.node.bootstrap.archives import archive_storage, keep_latest
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link
 from failover.rooms.saved import Summary
@@ -97,10 +97,13 @@ class SaveSlot:
             self.delete()
 
     def keep_earlier(self, options: RoomOptions, last_index: int) -> None:
-        """Archive the room as it was after a log entry, once its member is closed."""
-        source = options.runtime.storage_at(self.path)
+        """Once the member is closed, archive the room as it was after a log entry, or keep a rejoin's archive."""
         try:
-            saved.keep_earlier(source, self.path, self.summary, options.surroundings.entropy, last_index)
+            if self._link.drops.given_up is not None:
+                keep_latest(self.path)
+            else:
+                source = options.runtime.storage_at(self.path)
+                saved.keep_earlier(source, self.path, self.summary, options.surroundings.entropy, last_index)
         except FailoverError as error:
             options.runtime.log_problem(logging.ERROR, f"cannot keep the earlier game: {error}")
         else:

@@ -99,6 +99,7 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
                 await session.connect()
             await session.wait_for_invitations()
             if session.link.misfit is not None:
+                session.record_refusal()
                 raise session.link.misfit
             session.slot.update()
             nursery.start_soon(session.link.printer.run, options.runtime.print_line)
@@ -153,6 +154,10 @@ class Session:
         self._may_leave = False
         self.request_close(wants_to_leave=False)
         await self._has_ended.wait()
+
+    def record_refusal(self) -> None:
+        """Record that the player gets `Link.misfit`, so that closing archives what a host has dropped."""
+        self._intact_index = self.link.intact_index
 
     def request_close(self, wants_to_leave: bool) -> None:
         """Start closing the room. Any thread may call this."""
@@ -295,7 +300,7 @@ class Session:
         await self.link.run()
         if self.link.misfit is not None:
             self._close_link(RoomClosed(str(self.link.misfit), "refused"))
-            self._intact_index = self.link.intact_index
+            self.record_refusal()
             self._close_requested.set()
 
     async def _depart(self, member: Member[RoomView]) -> None:

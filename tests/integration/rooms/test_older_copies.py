@@ -9,8 +9,11 @@ import trio
 from failover import Settings, StorageFailed, Timing, WrongVersion
 from failover.rooms import RoomClosed, saved, saved_rooms, tick, timer, transient
 from failover.rooms.player import fit
+from failover.rooms.player.link import Link
 from failover.rooms.rules import migration
+from failover.rooms.rules.schema import schema_of
 from failover.rooms.session.save_slot import SaveSlot
+from failover.rooms.session.session import Session
 from tests.integration.rooms.support.players import Laptop
 from tests.unit.rooms.support.graphs import game_of, module_of
 
@@ -301,6 +304,74 @@ async def test_the_earlier_game_survives_a_crash_before_it_is_archived(party, co
     await trio.sleep(2)
     await return_and_be_refused(party, current, ada)
     await assert_both_games_are_kept(party, current, ada)
+
+
+@pytest.mark.parametrize("hosts", [None, NO_LOG], ids=["host's log", "host's snapshot"])
+async def test_a_player_who_rejoins_a_copy_without_a_field_can_continue_the_earlier_game(party, copy, hosts):
+    current, edited = copy(), copy(NO_GOLD)
+    ada, ben = await play(party, current, "Ben")
+    for laptop in (ben, ada):
+        await laptop.close()
+    ben = await resume(party, edited, ben, "Ben", settings=hosts)
+    await ben.until(lambda room: room.prompt and room.prompt.find("alone"))
+    await ben.room.continue_alone()
+    await ben.room.send(edited.run, "world.turn += 1")
+    await trio.sleep(2)
+    try:
+        reason = await closing_reason(await resume(party, current, ada))
+    except WrongVersion as error:
+        reason = str(error)
+    assert "the host's has dropped World.gold" in reason
+    await trio.sleep(5)
+    later = await resume(party, current, ada)
+    await later.room.send(current.run, "world.turn += 1")
+    assert later.room.view.gold == 0
+    for laptop in (later, ben):
+        await laptop.close()
+    earlier = await resume(party, current, Laptop(party.air), given_up=True)
+    with trio.fail_after(60):
+        await earlier.room.send(current.run, "world.gold += 1")
+    assert earlier.room.view.gold == 51
+
+
+async def test_the_earlier_game_is_kept_if_opening_raises_before_the_link_has_stopped(party, copy, monkeypatch):
+    current = copy()
+    ada, _ = await drop_gold_without_ada(party, current, copy(NO_GOLD))
+    run = Link.run
+
+    async def run_and_linger(link):
+        await run(link)
+        await trio.sleep(60)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Link, "run", run_and_linger)
+        patch.setattr(Session, "connect", wait_for_misfit(Session.connect))
+        await return_and_be_refused(party, current, ada)
+    await assert_both_games_are_kept(party, current, ada)
+
+
+def wait_for_misfit(connect):
+    """On a slow computer, the room can open as paused just before its link finds the drop."""
+
+    async def wait(session):
+        with trio.move_on_after(10):
+            await connect(session)
+
+    return wait
+
+
+async def test_a_field_of_the_lobby_is_missed_even_in_a_later_match(party, monkeypatch):
+    games = []
+    for source in (MODEL, MODEL.replace(NO_GOLD, "")):
+        model = module_of(monkeypatch, source)
+        games.append(game_of(model, state_types=None, lobby_type=model.World, min_players=1))
+    rooms = []
+    for game in games:
+        ada = await party.open(game, "Ada")
+        await ada.room.start()
+        rooms.append(ada.room._link.member.state.room)
+    later = replace(rooms[1], match=rooms[1].match + 1)
+    assert migration.dropped_by_host(schema_of(games[0]), rooms[0], later) == ["World.gold"]
 
 
 async def test_an_author_can_remove_a_field_and_add_it_again(party, copy):
