@@ -38,6 +38,11 @@ class HolePuncher:
     _started_at: float = -math.inf
     _retry_s: float = FIRST_RETRY_S
 
+    @property
+    def is_running(self) -> bool:
+        """Whether an attempt has begun, and has rounds left."""
+        return self._round > 0 and self.deadline != math.inf
+
     def start(self, now: float) -> None:
         """Start again from the lowest TTL, because an address or the connection is new."""
         self._retry_s = FIRST_RETRY_S

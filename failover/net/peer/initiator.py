@@ -208,7 +208,10 @@ class HandshakeInitiator:
         """
         paths, addresses = self._paths, self._paths.addresses
         claimed = list(addresses.known) if self._has_ticket else addresses.candidates(self._context.addresses)
-        avoided = paths.to_punch(now) if now < self._relay_first_until else []
+        has_relay_failed = (
+            paths.active is not None and self._tries > 0
+        )  # as when the relay was a host that crashed
+        avoided = paths.to_punch(now) if now < self._relay_first_until and not has_relay_failed else []
         claimed = [address for address in claimed if address not in avoided]
         active = () if paths.active is None else (paths.active,)
         # Rotate the list on each retry, so that every address is eventually tried even if the limits allow only a

@@ -100,6 +100,8 @@ LAN_PROBES_UNPROVEN = 3
 """The limit for an address that has never responded. Two homes often use the same range of addresses."""
 LAN_PREFIX = 16
 """Members do not advertise netmasks, so addresses that share this many bits are assumed to be on one LAN."""
+RELAY_PROBED_S = 0.2
+"""By this time, a search has sent three PINGs over a relayed path, which random loss is unlikely to drop."""
 PROBES_PER_S, PROBES_BURST = 10.0, 12.0
 INFINITE = float("inf")
 
@@ -615,15 +617,21 @@ class Paths:
         self._probe(now, address)
 
     def _probe_candidates(self, now: float) -> None:
-        is_doubted = self._doubted_since != INFINITE
+        is_doubted = self._doubted_since != INFINITE or (self.is_suspect(now) and not self.is_direct)
         relays = self.relay_routes(now) if self.is_suspect(now) else []
         targets: list[AnyAddress] = [*self.addresses.candidates(self._context.addresses), *relays]
         if self.active is not None and is_doubted:
             targets.insert(0, self.active)
-        left_to_puncher = [] if self.is_direct else self.to_punch(now)
+        left_to_puncher = [] if self.is_direct or self._has_relay_failed(now) else self.to_punch(now)
         for target in dict.fromkeys(targets):
             if target not in left_to_puncher and (target != self.active or is_doubted):
                 self._probe(now, target)
+
+    def _has_relay_failed(self, now: float) -> bool:
+        """Return whether this search has probed the relayed path in vain, so that it cannot wait for `puncher`."""
+        searched_at = self._probe_rounds[-1] - PROBE_ROUNDS_S[-1]
+        waited_s = now - max(searched_at, self._suspect_at)
+        return waited_s >= RELAY_PROBED_S + self._reply_timeout_s() and not self.puncher.is_running
 
     def _probe(self, now: float, address: AnyAddress | None = None) -> None:
         """Send a PING if the rate limit for probes allows it."""

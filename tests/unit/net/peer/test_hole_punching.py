@@ -119,6 +119,20 @@ def test_guests_connect_if_the_host_crashes_during_hole_punching():
     assert are_direct(ben, cyn)
 
 
+def test_guests_do_not_wait_for_a_retry_if_their_relay_crashes():
+    network = TrackingNetwork(delay_s=0.02)
+    routers = TrackingRouter(2, memory_s=5), TrackingRouter(3, memory_s=5)
+    host, ben, cyn = gather(network, *routers)
+    send_too_early(network, cyn, ben)
+    talk(network, host, ben, cyn, seconds=12, every=0.5)
+    assert not are_direct(ben, cyn)
+    for router in routers:  # from now on, they act as ordinary NATs
+        router.into = lambda source, port, now, router=router: router._mappings.get((port, source))
+    network.cut.add(host.address)
+    talk(network, ben, cyn, seconds=1)
+    assert are_direct(ben, cyn)
+
+
 def test_a_guest_connects_to_a_peer_that_sends_with_the_normal_ttl():
     network = TrackingNetwork(delay_s=0.02)
     _host, ben, cyn = gather(network, TrackingRouter(2), TrackingRouter(3))
