@@ -1,7 +1,7 @@
 """Detects when a player is certain to win, and when a player has almost no chance left.
 
-The game uses these two checks to cut long endgames short. Their thresholds were tuned with simulated bot games;
-see docs/contributing/hexhold-design.md.
+The game uses these two checks to cut long endgames short. Their thresholds are positions from which the losing
+side almost never recovers in simulated games between bots.
 """
 
 from demo_game.rules import rules

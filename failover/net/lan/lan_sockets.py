@@ -184,9 +184,10 @@ def _open(bind: str, port: int, *, shared: bool = False) -> socket.socket:
 def is_lan_denied(bind: str) -> bool:
     """Return whether macOS denies this program the Local Network permission, which has no API to query it.
 
-    A denied send fails with EHOSTUNREACH, but so can a send over a VPN, to an IPv6 address without a route, or to
-    a computer that is switched off. A broadcast on an attached network has none of these causes, so this function
-    sends an empty one to the discard port. If the user has not been asked yet, that also opens the prompt.
+    A denied send fails with EHOSTUNREACH (https://github.com/dotnet/runtime/issues/114450). So can a send over a
+    VPN, to an IPv6 address without a route, or to a computer that is switched off. A broadcast on an attached
+    network has none of these causes, so this function sends an empty one to the discard port. If the user has not
+    been asked yet, that also opens the prompt.
     """
     if sys.platform == "darwin":
         with suppress(OSError), _open(bind, 0) as probe:
