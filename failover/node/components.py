@@ -187,7 +187,9 @@ class Components:
         self.host_changes = HostChanges(context, self.directory.info, lambda: self.directory.members)
         self.unreliable = UnreliableMessages(context)
         self.approval = JoinApproval(context)
-        self.server = ServerRunner(context, self.approval, self.presence, self.unreliable, serve)
+        self.server = ServerRunner(
+            context, self.approval, self.presence, self.unreliable, serve, self.short_codes.has_open_code
+        )
         self.fitness = FitnessWatch(
             custom=fitness,
             sample=surroundings.sample_system,

@@ -332,6 +332,9 @@ class SharedCodes:
         invites = reversed(cluster_info.invites.values()) if cluster_info is not None else ()
         return [each for each in invites if each.invite in self._codes and self._is_open(self._codes[each.invite])]
 
+    def has_open_code(self, invite_id: bytes) -> bool:
+        return any(each.invite == invite_id for each in self.open_invites())
+
     def _ticket_for(self, code: _Code) -> Ticket | None:
         invite = self._invite_of(code)
         try:

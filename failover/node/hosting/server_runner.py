@@ -69,11 +69,13 @@ class ServerRunner:
         presence: Presence,
         unreliable: UnreliableMessages,
         serve: Serve | None,
+        has_open_code: Callable[[bytes], bool],
     ) -> None:
         self._context = context
         self._loop = context.loop
         self._pid = os.getpid()
         self._approval = approval
+        self._has_open_code = has_open_code
         self._presence = presence
         self._unreliable = unreliable
         self._serve = serve or propose_all
@@ -100,7 +102,7 @@ class ServerRunner:
         context.events.put(BecomeHost(epoch))
         clock = LeaseClock(self._loop.clock, context.surroundings.unix_time, self._pid)
         self.session = HostSession(context, epoch, clock, self._unreliable)
-        self.changes = MembershipChanges(context, self.session, self._approval)
+        self.changes = MembershipChanges(context, self.session, self._approval, self._has_open_code)
         self._scope = trio.CancelScope(shield=True)
         context.nursery.start_soon(self._run, self.session, self._scope)
         context.lifecycle.notify_status()

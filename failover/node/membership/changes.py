@@ -43,6 +43,7 @@ members support. A cluster that is too old for the host itself is upgraded first
 """
 
 import logging
+from collections.abc import Callable
 from dataclasses import replace
 
 from failover import messages
@@ -98,7 +99,13 @@ class MembershipChanges:
     An instance lasts for one period as host. Members send any unfinished requests again to the next host.
     """
 
-    def __init__(self, context: NodeContext, session: HostSession, approval: JoinApproval) -> None:
+    def __init__(
+        self,
+        context: NodeContext,
+        session: HostSession,
+        approval: JoinApproval,
+        has_open_code: Callable[[bytes], bool],
+    ) -> None:
         self._context = context
         self._me = context.me
         self._loop = context.loop
@@ -106,6 +113,7 @@ class MembershipChanges:
         self._surroundings = context.surroundings
         self._session = session
         self._approval = approval
+        self._has_open_code = has_open_code
         self._absent = AbsentMembers(self._context)
         self._returning: list[MemberId] = []
         """Members that were evicted while offline, have reconnected, and are waiting to receive the log again."""
@@ -311,7 +319,7 @@ class MembershipChanges:
                 caller,
                 "the cluster already has a witness, and a second would not help; remove the existing one first",
             )
-        elif action.invite in self._closing or not cluster_info.admits(action, self._surroundings.unix_time()):
+        elif action.invite in self._closing or not self._is_invited(action, cluster_info):
             self._session.refuse(caller, "the invite is used up, expired or closed; ask for a new ticket")
         elif (reason := self._unsuitability(action, cluster_info)) is not None:
             self._session.refuse(caller, reason)
@@ -319,6 +327,10 @@ class MembershipChanges:
         else:
             return False
         return True
+
+    def _is_invited(self, action: Admit, cluster_info: ClusterInfo) -> bool:
+        """An invite expires by the wall clock, which can be wrong, so it also works while its code is open."""
+        return cluster_info.admits(action, self._surroundings.unix_time()) or self._has_open_code(action.invite)
 
     def _unsuitability(self, action: Admit, cluster_info: ClusterInfo) -> str | None:
         """Return the reason to refuse a joiner that has a valid invite, or None if there is none."""

@@ -53,6 +53,17 @@ async def test_a_host_that_has_just_restarted_keeps_the_code(world, lan, title):
     await world.open(ticket=code)
 
 
+async def test_the_code_still_admits_under_a_host_whose_wall_clock_is_days_ahead(world):
+    host = await world.open(create=True)
+    ahead = await world.open(
+        ticket=await host.member.invite(), unix_time=lambda: virtual_wall_clock() + 2 * CODE_MAX_S
+    )
+    code = await keep([host, ahead])
+    await host.close()
+    assert await keep([ahead]) == code
+    await world.open(ticket=code)
+
+
 async def reopened(world, player, storage, after_s=0):
     """Close the only member of a cluster, and open it again `after_s` seconds later by the wall clock."""
     await player.close()

@@ -54,7 +54,7 @@ class OneHost:
         self.me = MemberId(bytes([term]) * 32)
         context: Any = context_of(me=self.me, loop=loop, replica=self.replica)
         context.lifecycle = Mock()
-        self.hosting = ServerRunner(context, Mock(), Mock(), Mock(), None)
+        self.hosting = ServerRunner(context, Mock(), Mock(), Mock(), None, Mock())
         self.hosting.begin(Term(term))
         assert self.hosting.session is not None
         self.session = self.hosting.session
