@@ -1,18 +1,20 @@
 """Reads what is left of a saved room whose summary or storage file is damaged.
 
-Either file is enough to get the seat back. A lost summary is rebuilt from the storage file. A damaged storage file
-may lack votes that its member has cast, so that member must never run again. The player joins as a new member
-instead, and reveals the old private key to the host, which moves the seat of that key's member to the new one. The
-new member then removes the old one from the cluster, which makes the key worthless.
+Either file is enough to get the seat back. A lost summary is rebuilt from the storage file. A storage file that is
+damaged or is a backup may lack votes that its member has cast, so that member must never run again. The player
+joins as a new member instead, and reveals the old private key to the host, which moves the seat of that key's
+member to the new one. The new member then removes the old one from the cluster, which makes the key worthless.
 """
 
 import re
 import shutil
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
-from failover import Storage
+from failover import Storage, StorageFailed
 from failover.node.bootstrap.join_client import known_cluster
 from failover.node.bootstrap.startup import open_storage
 from failover.node.recovery.replay import replay_storage
@@ -20,6 +22,7 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.commands import KEY_SIZE
 from failover.rooms.rules.schema import Schema
 from failover.state.application import member_with_key
+from failover.storage.sqlite import SqliteStorage
 
 _WAL_MAGIC = b"\x37\x7f\x06"
 """How every write-ahead log begins (https://www.sqlite.org/fileformat.html, section 4.1)."""
@@ -54,6 +57,19 @@ def is_emptied(source: Storage | Path) -> bool:
     """Return whether a storage file belongs to no cluster. If it has a summary, it has lost its contents."""
     with closing(open_storage(source)) as storage:
         return storage.identity() is None or known_cluster(storage) is None
+
+
+@contextmanager
+def open_duplicate(path: Path) -> Iterator[Storage]:
+    """Open a temporary duplicate of a storage file that is refused as a copy. Raises StorageFailed."""
+    try:
+        with TemporaryDirectory(dir=path.parent) as folder:
+            for file in (path, *path.parent.glob(f"{path.name}-wal")):
+                shutil.copy(file, folder)
+            with closing(SqliteStorage(Path(folder, path.name), machine=lambda: None)) as storage:
+                yield storage
+    except OSError as error:
+        raise StorageFailed(f"cannot read the backup {path}: {error.strerror}") from error
 
 
 def keep_damaged_log(path: Path) -> None:

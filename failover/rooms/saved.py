@@ -132,6 +132,8 @@ class Summary:
     """The `private_key` of the damaged room that this one replaces, until that member has left the cluster."""
     is_damaged: bool = False
     """Whether the storage file is known to be unusable, and is kept only in case it can be repaired."""
+    is_copy_archived: bool = False
+    """Whether the storage file is a copy that must never run, and has been archived as a separate game."""
     types: str = ""
     """Identifies the types with which this computer last opened the room, if they are known; see `edits`."""
     droppable: str = ""
@@ -246,10 +248,11 @@ def keep_earlier(
     summary: Summary,
     entropy: Callable[[int], bytes],
     last_index: int | None = None,
-) -> None:
+) -> Archive | None:
     """Archive a room as it was before it lost values, which is up to `last_index`. Raises StorageFailed.
 
-    The archive gets a summary of its own, so that the game's earlier version can still list it.
+    The archive gets a summary of its own, so that the game's earlier version can still list it. There is
+    no archive of a room without any history.
     """
     kept = _unused_path(path.parent)
     if not write_summary(
@@ -257,6 +260,7 @@ def keep_earlier(
     ):
         raise StorageFailed(f"cannot keep a copy of {path} before converting it; is the disk full?")
     archive_storage(source, kept, entropy, last_index)
+    return next((each for each in archives_in(path.parent) if each.storage == kept), None)
 
 
 def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[float, Path, Summary]]:
@@ -319,6 +323,7 @@ def read_summary(path: Path) -> Summary | None:
             private_key=bytes.fromhex(values.get("private_key", "")).hex(),
             former_key=bytes.fromhex(values.get("former_key", "")).hex(),
             is_damaged=bool(values.get("is_damaged")),
+            is_copy_archived=bool(values.get("is_copy_archived")),
             types=str(values.get("types", "")),
             droppable=str(values.get("droppable", "")),
             reported_drop=int(values.get("reported_drop", 0)),

@@ -50,6 +50,7 @@ from failover.rooms.protocol.view import Drop, RoomView
 from failover.rooms.reply import Reply
 from failover.rooms.rules.schema import Schema
 from failover.rooms.stream.receiver import StateReceiver
+from failover.state.application import member_with_key
 
 ENTRY_RETRY_S = 0.05
 CONVERSION_WAIT_S = 5.0
@@ -57,8 +58,11 @@ HOST_MUST_UPDATE = "The host has an older version of the game, and must update i
 REFUSALS_MAX = 64
 REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
+ABSENCE_WAIT_S = 8.0
+"""The host needs three seconds to notice a crash, and may have to be elected first."""
+SEAT_IN_USE = "Your seat is in use, from another copy of this saved game. Play there, or close that game first."
 HOST_CANNOT_RECLAIM = (
-    "Your saved game is damaged, and the host's copy of the game is too old to give your seat back. Ask the host "
+    "Your saved game is unusable, and the host's copy of the game is too old to give your seat back. Ask the host "
     "to update, or delete the saved game to join as a new player."
 )
 
@@ -256,6 +260,9 @@ class Link:
         """Ask to enter the room, and return whether this player is in it. See `Proposer.answer`."""
         member = self._member
         if self.former_key:
+            if not await _wait_until_absent(member, member_with_key(self.former_key)):
+                self.on_misfit(NotAdmitted(SEAT_IN_USE))
+                return False
             outcome = await send_command(member, Reclaim(self.former_key))
             if outcome.error and member.state.room.find(self.id) is None:
                 self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
@@ -351,6 +358,15 @@ class Link:
         finally:
             if not reply.done():
                 reply.set_exception(OutcomeUnknown(f"the room was closed during {name}"))
+
+
+async def _wait_until_absent(member: Member[RoomView], player_id: MemberId) -> bool:
+    """Return False if a player stays connected, as from the original of a saved room that was copied."""
+    await member.read_barrier()
+    with trio.move_on_after(ABSENCE_WAIT_S) as waiting:
+        while (player := member.state.room.find(player_id)) is not None and player.is_connected:
+            await member.state.changed.wait()
+    return not waiting.cancelled_caught
 
 
 async def _convert_room(member: Member[RoomView]) -> bool:

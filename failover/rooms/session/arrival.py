@@ -2,7 +2,7 @@
 
 A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back. A
 saved room opens without waiting for the network, and `way_back` then finds the game that the player has asked for.
-If that file is damaged, a new member takes over its seat in the running game; see `salvage`.
+If that file is damaged, missing or a copy, a new member takes over its seat in the running game; see `salvage`.
 """
 
 from collections.abc import Collection
@@ -14,7 +14,17 @@ from typing import NamedTuple
 import trio
 
 import failover
-from failover import BadTicket, Member, NotAdmitted, Storage, StorageCopied, StorageCorrupt, StorageInUse
+from failover import (
+    BadTicket,
+    FailoverError,
+    Member,
+    NotAdmitted,
+    Storage,
+    StorageCopied,
+    StorageCorrupt,
+    StorageInUse,
+    StorageMissing,
+)
 from failover.encoding.displayed_text import displayed_name
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import renew_ticket
@@ -74,7 +84,7 @@ class Arrival:
 
     async def _resume(self, room: SavedRoom) -> Opened:
         if not room.path.exists():
-            raise failover.StorageMissing(f"the saved {self._noun} has been deleted; call saved_rooms() again")
+            raise StorageMissing(f"the saved {self._noun} has been deleted; call saved_rooms() again")
         if saved.archive_of(room) is not None:  # one that cannot be resumed must stay an archive
             await self._check_saved(room.path)
         path = saved.unarchived(self._game, room)
@@ -137,16 +147,20 @@ class Arrival:
                 pass  # an unfinished join or rejoin was refused, which a new key may not be
             except BadTicket:
                 pass  # the ticket is for another room
-            except StorageCorrupt:
+            except (StorageCorrupt, StorageCopied) as error:
                 if is_target:
-                    return await self._replace_damaged(path, summary, ticket)
-            except StorageInUse, StorageCopied:
+                    return await self._replace(path, summary, ticket, type(error))
+            except StorageInUse:
                 if is_target:
                     raise
+        lost = saved.find_unusable(self._game, codes.key_of(ticket), self._options.runtime.rooms_folder)
+        if lost is not None and (left_over := saved.read_summary(lost)) is not None:
+            is_own = codes.is_same_name(left_over.name, self._options.name)
+            if is_own and left_over.private_key and not left_over.is_damaged:
+                return await self._replace(lost, left_over, ticket, StorageMissing)
         try:
             return await self._join_as_newcomer(ticket)
         except NotAdmitted as error:
-            lost = saved.find_unusable(self._game, codes.key_of(ticket), self._options.runtime.rooms_folder)
             if lost is None:
                 raise
             raise NotAdmitted(
@@ -157,20 +171,38 @@ class Arrival:
     async def _open_or_replace(self, path: Path, summary: Summary, code: str) -> Opened:
         try:
             return await self._open_saved(path, summary, None)
-        except StorageCorrupt:
-            return await self._replace_damaged(path, summary, code)
+        except (StorageCorrupt, StorageCopied) as error:
+            return await self._replace(path, summary, code, type(error))
 
-    async def _replace_damaged(self, path: Path, summary: Summary, code: str) -> Opened:
-        """Join the game to which a code or ticket leads, in the seat of a saved room whose file is damaged."""
-        problem = f"{_describe(summary, self._noun)} is damaged. Its file is kept as {path}."
-        if progress_mark.is_rolled_back(path):
-            problem += " An earlier copy, without the latest moves, is among all saved games."
+    async def _replace(self, path: Path, summary: Summary, code: str, fault: type[FailoverError]) -> Opened:
+        """Join the game to which a code or ticket leads, in the seat of a saved room whose file is unusable."""
+        room = _describe(summary, self._noun)
+        if fault is StorageMissing:
+            problem = f"{room} has lost its file, {path}."
+        elif fault is StorageCopied:
+            if not summary.is_copy_archived:
+                with salvage.open_duplicate(path) as storage:
+                    archive = saved.keep_earlier(storage, path, summary, self._options.surroundings.entropy)
+                is_solo = archive is not None and summary.has_peers is False
+                summary = replace(summary, is_copy_archived=True, is_damaged=is_solo)
+                saved.write_summary(path, summary)
+                if archive is not None and is_solo:
+                    return await self._resume(SavedRoom(archive.path, summary.name, summary.players, "", 0.0))
+            problem = (
+                f"{room} is a copy or an old backup, and can be continued as a separate game from all saved "
+                f"games. If it was only moved to another drive and back, open it once on that drive, by setting "
+                f"{saved.FOLDER_VARIABLE}. Its file is kept as {path}."
+            )
+        else:
+            problem = f"{room} is damaged. Its file is kept as {path}."
+            if progress_mark.is_rolled_back(path):
+                problem += " An earlier copy, without the latest moves, is among all saved games."
         if summary.has_peers is False:
-            raise StorageCorrupt(f"{problem} No other computer has a copy of this game.")
+            raise fault(f"{problem} No other computer has a copy of this game.")
         key = bytes.fromhex(summary.private_key) or salvage.find_private_key(path)
         if not key or not summary.identifies_room or summary.is_damaged:
             saved.write_summary(path, replace(summary, is_damaged=True))
-            raise StorageCorrupt(
+            raise fault(
                 f"{problem} To join as a new player, enter the game's code. If the game is full, ask its owner to "
                 "remove your old seat first."
             )
@@ -181,7 +213,7 @@ class Arrival:
             self._link.former_key = key
             opened = await self._join_as_newcomer(ticket)
         except failover.Unreachable as error:
-            raise StorageCorrupt(
+            raise fault(
                 f"{problem} To get your seat back, ask another player to open the game, and to continue without "
                 "you if it is paused. Then enter the code that their screen shows."
             ) from error
@@ -189,6 +221,8 @@ class Arrival:
             raise NotAdmitted(f"{problem} {error}") from error
         saved.write_summary(path, replace(summary, private_key=key.hex()))  # `WayBack` finds the room by this
         opened.slot.update(summary.keys)
+        if fault is StorageCopied:
+            problem = f"{room} was a copy or an old backup, which is now among all saved games."
         notice = f"{problem} You now have a new copy from the other players."
         self._link.notifier.announce(MoveRejected("rejoin", notice))
         return opened
@@ -203,7 +237,7 @@ class Arrival:
             # The players that a shared ticket names may all have left, while the others still serve its code.
             try:
                 ticket = await renew_ticket(ticket, **self._options.for_lookup())
-            except failover.FailoverError:
+            except FailoverError:
                 raise error from None
         return await self._open_new(ticket)
 
@@ -259,12 +293,6 @@ class Arrival:
             raise StorageInUse(
                 f"This {self._noun} is already open on this computer, as {summary.name}. Switch to that game, "
                 "close it first, or play under another name."
-            ) from error
-        except StorageCopied as error:
-            raise StorageCopied(
-                f"{room} is a copy or an old backup, or was moved to another drive and back. If it was only "
-                f"moved, open it once on that drive, by setting {saved.FOLDER_VARIABLE}. To join as a new player, "
-                f"delete {path}"
             ) from error
         saved.set_left(path, False)
         self._link.former_key = bytes.fromhex(summary.former_key)

@@ -90,6 +90,10 @@ async def open_session(options: RoomOptions) -> AsyncIterator[Session]:
         session = Session(options, nursery)
         try:
             await session.connect()
+            if session.is_copy:  # the file is now marked, so the next opening replaces it
+                await session.set_aside()
+                session = Session(options, nursery)
+                await session.connect()
             seatless: list[SaveSlot] = []
             while options.code is not None and session.has_no_seat:
                 # Only a code or ticket from after the removal can admit the player again, with another key.
@@ -149,6 +153,11 @@ class Session:
         """Whether this session has opened a saved room, whose key the game has since removed."""
         return self._was_saved and (self.state is SessionState.REMOVED or self._way_back.is_turned_away)
 
+    @property
+    def is_copy(self) -> bool:
+        """Whether a peer has proved that the saved room is a copy or an old backup."""
+        return isinstance(self._stopped_by, failover.StorageCopied)
+
     async def set_aside(self) -> None:
         """Close a room that the player has not seen, and so never leave it. Wait until its files are settled."""
         self._may_leave = False
@@ -205,6 +214,8 @@ class Session:
                 raise
             cause = error.__cause__ if isinstance(error, failover.MachineFailed) else None
             closed = RoomClosed(f"The {self._noun} was closed by an error: {cause or error}", "error")
+            if self.is_copy:
+                closed = RoomClosed(f"This saved {self._noun} is a copy or an old backup. Open it again.", "error")
             self._options.runtime.log_problem(logging.ERROR, closed.reason, cause)
         finally:
             self._settle_saved_room()

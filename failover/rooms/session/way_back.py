@@ -63,7 +63,7 @@ class WayBack:
         await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
         if link.state is not LinkState.ENTERED:
             return
-        for path in self._slot.path.parent.glob("*.db"):
+        for path in self._slot.path.parent.glob("*.json"):
             summary = saved.read_summary(path)
             if summary is not None and summary.private_key == key.hex():
                 saved.write_summary(path, replace(summary, is_damaged=True))

@@ -1,13 +1,15 @@
 """A damaged save is named and kept, and its player gets the seat back as a new member. No one else does."""
 
+import shutil
 import sqlite3
 from contextlib import closing
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 import trio
 
-from failover import NotAdmitted, StorageCorrupt
+from failover import NotAdmitted, StorageCopied, StorageCorrupt
 from failover.rooms import MoveRejected, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.machine import RoomMachine
@@ -216,8 +218,80 @@ async def test_a_log_that_has_lost_every_entry_is_replaced_without_an_earlier_co
     assert (ben.room.seat, saved_rooms(FullDiary, given_up=True)) == (1, [])
 
 
-async def test_a_full_game_names_a_missing_storage_file(party):
+async def test_a_player_whose_storage_file_is_missing_gets_the_seat_back(party):
     ada, _, save = await match_without_ben(party)
     save.path.unlink()
     with pytest.raises(NotAdmitted, match=f"{save.path.name} is damaged or missing.* remove that seat"):
-        await party.open(FullDiary, "Ben", ada.room.code)
+        await party.open(FullDiary, "Dev", ada.room.code)
+    ben = await party.open(FullDiary, "Ben", ada.room.code)
+    assert (ben.room.seat, ben.room.view.lines[0]) == (1, "Ben: gold")
+    assert any(str(save.path) in each.reason for each in ben.seen(MoveRejected))
+
+
+def back_up(save):
+    """Return a function that restores the files in place, so that only a peer can detect the backup."""
+    files = {each: each.read_bytes() for each in save.path.parent.glob(f"{save.path.stem}.*")}
+
+    def restore():
+        for file, data in files.items():
+            file.write_bytes(data)
+
+    return restore
+
+
+async def test_a_player_who_restores_a_backup_gets_the_seat_back_and_keeps_the_backup(party):
+    ada, _, save = await match_without_ben(party)
+    restore = back_up(save)
+    ben = await party.open(FullDiary, "Ben", save)
+    await ben.room.send(Diary.write, "after the backup")
+    await ben.close()
+    restore()
+    ben = await party.open(FullDiary, "Ben", save)
+    assert ben.room.seat == 1
+    assert "Ben: after the backup" in ben.room.view.lines
+    assert any("old backup" in each.reason for each in ben.seen(MoveRejected))
+    await ben.room.send(Diary.write, "back")
+    await ada.until(lambda room: "Ben: back" in room.view.lines)
+    assert [each.name for each in saved_rooms(FullDiary, given_up=True)] == ["Ben"]
+
+
+def restore_to_new_files(save):
+    for file in save.path.parent.glob(f"{save.path.stem}.*"):
+        Path(shutil.copy(file, file.with_name("restored"))).replace(file)
+
+
+async def test_the_backup_of_a_game_of_one_opens(party):
+    game = type("Solo", (FullDiary,), {"min_players": 1})
+    [ada] = await party.match(game, THREE[:1])
+    await ada.room.send(Diary.write, "gold")
+    await ada.close()
+    restore_to_new_files(save_of("Ada", game))
+    for _ in range(2):
+        ada = await party.open(game, "Ada", save_of("Ada", game))
+        assert ada.room.view.lines == ["Ada: gold"]
+        await ada.close()
+
+
+async def test_a_backup_can_be_continued_as_a_separate_game_if_the_others_are_not_playing(party):
+    ada, cyn, save = await match_without_ben(party)
+    await ada.close()
+    await cyn.close()
+    restore_to_new_files(save)
+    for _ in range(2):
+        with pytest.raises(StorageCopied, match=r"separate game.*only moved.*ask another player"):
+            await party.open(FullDiary, "Ben", save)
+    [backup] = saved_rooms(FullDiary, given_up=True)
+    assert (await party.open(FullDiary, "Ben", backup)).room.view.lines[0] == "Ben: gold"
+
+
+async def test_a_copy_does_not_take_the_seat_of_an_original_that_is_playing(party):
+    ada, _, save = await match_without_ben(party)
+    copy = save.path.with_stem("copy")
+    shutil.copy(save.path, copy)
+    shutil.copy(save.path.with_suffix(".json"), copy.with_suffix(".json"))
+    ben = await party.open(FullDiary, "Ben", save)
+    with pytest.raises(NotAdmitted, match="seat is in use"):
+        await party.open(FullDiary, "Ben", replace(save, path=copy))
+    await ben.room.send(Diary.write, "still here")
+    await trio.sleep(5)
+    assert len(ada.room._link.member.members) == 3

@@ -9,11 +9,10 @@ import pytest
 import trio
 
 import failover
-from failover import NotAdmitted, StorageCopied, StorageInUse, Unreachable, WrongVersion
+from failover import NotAdmitted, StorageInUse, Unreachable, WrongVersion
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved, saved_rooms
-from failover.storage.file_location import FileLocation
 from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
@@ -189,14 +188,6 @@ async def test_a_second_start_is_told_at_once_that_the_room_is_open(party):
             await party.open(Diary, "Ben", target)
     other = await party.open(Diary, "Dev")
     assert (await party.open(Diary, "Ben", other.room.ticket)).room.seat == 1, "another room is not affected"
-
-
-async def test_a_room_that_looks_like_a_copy_explains_how_to_keep_one_that_was_only_moved(party, monkeypatch):
-    ada, ben = await party.match(OpenDiary, TWO)
-    await ben.close()
-    monkeypatch.setattr(FileLocation, "is_copy_of", lambda *_: True)
-    with pytest.raises(StorageCopied, match="If it was only moved, open it once on that drive"):
-        await party.open(OpenDiary, "Ben", ada.room.code)
 
 
 # --- versions ---
