@@ -185,8 +185,7 @@ class Schema:
                 raise UsageError(f"{self.qualified(name)} is a lobby move, so {_LOBBY_NEEDED}")
         self.streamed_ticks = {name for name in self.tick_rates if getattr(getattr(kind, name), IS_STREAMED)}
         self.is_streamed = bool(self.streamed_ticks)
-        if self.lobby is not None:
-            self.store_lobby(RoomState(), _new_lobby(kind))
+        self._first_lobby = b"" if self.lobby is None else self.store_lobby(RoomState(), _new_lobby(kind)).lobby
 
     def overrides(self, name: str) -> bool:
         """Return whether the game defines one of `Game`'s optional methods. A move of that name does not count."""
@@ -261,6 +260,9 @@ class Schema:
         if room.lobby_shape == self.lobby.shape:
             return self.lobby.copy(plain)
         return self.lobby.restore(plain, saved_lobby_layout(room, self.lobby), on_drop)
+
+    def has_changed_lobby(self, room: RoomState) -> bool:
+        return room.lobby not in (b"", self._first_lobby)
 
     def store_lobby(self, room: RoomState, lobby: object) -> RoomState:
         """Return the room with a new lobby. Raises Mismatch if that cannot be stored."""

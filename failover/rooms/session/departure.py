@@ -16,8 +16,9 @@ LEAVE_RETRY_S = 0.1
 def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
     """Return whether to ask the others for a departure.
 
-    A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby that
-    holds the results of earlier ones. A screen stays for its guests, because they store nothing.
+    A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby with
+    results or choices. Anyone under whose id the lobby holds something stays too, even a spectator. A screen stays
+    for its guests, because they store nothing.
     """
     if link.misfit is not None:
         return isinstance(link.misfit, failover.NotAdmitted)  # with other rules, the player could still return
@@ -31,9 +32,12 @@ def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
         room = link.member.state.room  # a first save can be confirmed before another task has published it
     if room.is_gathering and room.match == 1:
         return True
+    if any(each in room.lobby for each in (bytes(link.id), link.id.hex().encode())):
+        return False
     can_resume = room.phase == "playing" or (room.phase == "over" and schema.lobby is not None)
+    is_last_copy = schema.has_changed_lobby(room) and not room.has_other_computers(link.id)
     is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
-    return not (can_resume and is_needed)
+    return not ((can_resume or is_last_copy) and is_needed)
 
 
 async def leave(member: Member[RoomView]) -> bool:

@@ -17,6 +17,34 @@ def names(players):
     return [each.name for each in players]
 
 
+async def test_closing_before_the_first_match_keeps_what_was_prepared_in_the_lobby(party):
+    ada, ben, cyn = await party.lobby(League, [*TWO, "Cyn"])
+    await ben.room.send(League.choose, "red")
+    await ada.room.send(League.chat, "Until tomorrow.")
+    await cyn.close()
+    await ben.close()
+    assert sorted(each.name for each in saved_rooms(League)) == TWO
+    ben = await party.open(League, "Ben", ada.room.code)
+    assert ben.room.lobby.teams == {ben.room.player.id: "red"}
+    ben.room.leave()
+    await ben.close()
+    await ada.until(lambda room: names(room.players) == ["Ada"])
+    await ada.close()
+    [save] = saved_rooms(League)
+    assert (await party.open(League, "Ada", save)).room.lobby.chat == ["Until tomorrow."]
+
+
+async def test_a_player_who_misses_a_match_keeps_what_the_lobby_holds_under_her_id(party):
+    ada, _, cyn = await party.lobby(League, [*TWO, "Cyn"])
+    await cyn.room.send(League.choose, "red")
+    await cyn.room.watch()
+    await ada.room.start()
+    await cyn.until(lambda room: room.phase == "playing" and room.seat is None)
+    await cyn.close()
+    cyn = await party.open(League, "Cyn", ada.room.code)
+    assert cyn.room.lobby.teams == {cyn.room.player.id: "red"}
+
+
 # --- watching ---
 
 
