@@ -373,7 +373,7 @@ class Hosting:
     def kick(self, player: str) -> Reply[None]:
         """Remove a player, given a name or a `player_id`. Only the owner may, whom the overlay marks.
 
-        With `server`, that is the connected player with the lowest seat. In a lobby, those who wait come first.
+        That is the connected player who has had a seat for longest. In a lobby, those who wait come first.
         """
         by_id = {self._role.link.player_id_of(each.id): each for each in self._room.players}
         return self._room.kick(by_id.get(player, player))

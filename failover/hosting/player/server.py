@@ -262,6 +262,7 @@ class Server:
         players = messages.Players(
             seats=[(player_id_of(each.id), each.name, each.seat) for each in self._seated],
             connected=[player_id_of(each.id) for each in self._seated if each.id in connected],
+            owner=next((player_id_of(each.id) for each in self._seated if each.is_owner), ""),
         )
         if players != self._players:
             self._players = players

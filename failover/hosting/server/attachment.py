@@ -119,6 +119,7 @@ class ServerHost(ABC):
         self._port = 0
         self._players: tuple[Player, ...] = ()
         self._seats: tuple[Player, ...] = ()
+        self._owner_id = ""
         self._options: dict[str, Any] = {}
         self._is_from_peer = False
         """See `SavedWorld.is_from_peer`."""
@@ -146,8 +147,9 @@ class ServerHost(ABC):
 
     @property
     def owner(self) -> Player | None:
-        """The item of `players` with the lowest seat, who can kick the others. It is None if there is none."""
-        return next(iter(self._players), None)
+        """The item of `players` who can kick the others; see `Hosting.kick`. It is None if there is none."""
+        players = self._players
+        return next((each for each in players if each.id == self._owner_id), players[0] if players else None)
 
     @property
     def options(self) -> dict[str, Any]:
@@ -470,6 +472,7 @@ class _ChildHost(ServerHost):
             case messages.Players():
                 self._seats = tuple(Player(*each) for each in message.seats)
                 self._players = tuple(each for each in self._seats if each.id in message.connected)
+                self._owner_id = message.owner
             case messages.Introduce():
                 self._crashes.record_connection(message.port)
                 self._by_port[message.port] = Player(message.player_id, message.name, message.seat)

@@ -76,6 +76,7 @@ class Players(NamedTuple):
     seats: list[tuple[str, str, int]]
     connected: list[str]
     """The `player_id` of each one who is connected."""
+    owner: str
 
 
 class Introduce(NamedTuple):

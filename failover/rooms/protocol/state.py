@@ -278,7 +278,7 @@ class RoomState:
         people = [each for each in (*players, *spectators) if not each.is_bot and not each.has_left]
         strangers = [each for each in people if each.id in self.watchers and each.id in self.unapproved]
         seated = {each.id: each for each in players if not each.has_left}
-        seniors = [seated[key] for key in self.seniors if key in seated and self.script is None]
+        seniors = [seated[key] for key in self.seniors if key in seated]
         ranked = [each for each in (*seniors, *people) if each not in strangers]
         ranked.sort(key=lambda each: (not each.is_connected, self.is_undecided(each.id)))
         owners = ranked[:1] + [each for each in ranked if not each.is_guest][:1]

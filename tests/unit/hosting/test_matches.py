@@ -75,10 +75,11 @@ STEPS = st.tuples(
 @given(st.lists(STEPS, max_size=40))
 def test_seats_are_unique_and_stable_and_a_match_starts_only_as_promised(steps):
     table = Table()
+    arrivals = [ADA]
     for action, player, is_late in steps:
         before = table.room
         seats = table.seats
-        waiting = table.waiting
+        waiting = sorted(table.waiting, key=arrivals.index)
         if action == "join":
             assert bool(table.join(player)) == (player not in seats and len(seats) == SEATS)
         elif action in ("disconnect", "remove"):
@@ -94,6 +95,7 @@ def test_seats_are_unique_and_stable_and_a_match_starts_only_as_promised(steps):
             seats.pop(player, None)
         elif action == "join" and player not in seats and len(seats) < SEATS:
             seats[player] = min(set(range(SEATS)) - set(seats.values()))
+            arrivals = [*(each for each in arrivals if each != player), player]
         assert table.seats == seats
         if action in ("again", "start") and is_late:
             assert table.room.script == before.script
@@ -104,7 +106,9 @@ def test_seats_are_unique_and_stable_and_a_match_starts_only_as_promised(steps):
             now_waiting = {*table.waiting} & {*waiting, player}
             assert has_started == (len(now_waiting) == SEATS)
         if table.waiting:
-            assert [each.id for each in table.room.people if each.is_owner] == table.waiting[:1]
+            assert [each.id for each in table.room.people if each.is_owner] == [
+                min(table.waiting, key=arrivals.index)
+            ]
 
 
 def follow(matches, table, player=BEN):
