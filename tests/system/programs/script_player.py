@@ -28,7 +28,8 @@ def follow(hosting):
             report(type(event).__name__, event)
             if getattr(event, "cause", "") == "ended":
                 report("cause", "ended")
-        prompt = hosting.prompt and hosting.prompt.text
+        shown = hosting.prompt  # another thread can change it between two readings
+        prompt = shown and shown.text
         if prompt != shown:
             shown = prompt
             report("prompt", prompt)

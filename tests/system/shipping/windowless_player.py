@@ -19,7 +19,8 @@ def record(*values):
 def host_game(game, **options):
     def record_new_prompt(events):
         nonlocal shown
-        prompt = hosting.prompt and hosting.prompt.text
+        shown = hosting.prompt  # another thread can change it between two readings
+        prompt = shown and shown.text
         if prompt != shown:
             shown = prompt
             record("Prompt:", prompt)

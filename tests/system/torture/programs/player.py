@@ -63,7 +63,8 @@ class Player:
         game.step()
         self._run_command(handle, game, _read_command())
         if handle.is_closed and not getattr(handle, "has_ended", False):
-            self.record("closed", text=handle.prompt.text if handle.prompt else "")
+            prompt = handle.prompt
+            self.record("closed", text=prompt.text if prompt else "")
             self._has_finished = True
         if self._has_finished:
             return False
