@@ -63,7 +63,7 @@ class PlayerRow:
     name: str
     """The player's name."""
     notes: tuple[str, ...]
-    """Short labels, such as "You", "Host", "Next host", "Owner", "Bot" and "Disconnected"."""
+    """Short labels, such as "You", "Host", "Next host", "Owner", "Bot", "Different copy" and "Disconnected"."""
     is_connected: bool
     """Whether the player is reachable."""
     is_ready: bool
@@ -197,6 +197,7 @@ class OverlayModel:
         if with_players or lobby_text:
             next_host = "" if crash_warning else game.next_host_name  # no computer may be able to take over
             players = _room_rows(game, next_host) if isinstance(game, Room) else _hosting_rows(game, next_host)
+            players = self._with_differences(players)
         if lobby is not None:
             players = tuple(_in_lobby(each, lobby) for each in players)
         has_ended = isinstance(game, Hosting) and game.has_ended
@@ -219,6 +220,11 @@ class OverlayModel:
             warning=crash_warning or invitation.mapping_problem,
             restart=game.restart_server if isinstance(game, Hosting) and has_server else None,
         )
+
+    def _with_differences(self, rows: tuple[PlayerRow, ...]) -> tuple[PlayerRow, ...]:
+        latest = self._link.publisher.latest
+        ids = {latest.room.player_id_of(each) for each in self._link.copies.differing} if latest else set()
+        return tuple(replace(row, notes=("Different copy", *row.notes)) if row.id in ids else row for row in rows)
 
     def _reach_text(self) -> str:
         invitation = self._link.invitation

@@ -49,8 +49,10 @@ class _Notices:
         self._shown_at: dict[str, float] = {}
         """When each notice became visible, oldest first. The time is infinite for one that is waiting."""
 
-    def update(self, new: list[str], now: float, capacity: int) -> None:
+    def update(self, new: list[str], now: float, capacity: int, *, keeps_last: bool) -> None:
         queued = self._shown_at | dict.fromkeys(new, math.inf)
+        if keeps_last and len(queued) == 1:
+            queued = dict.fromkeys(queued, now)
         speed = 4 if len(queued) > capacity else 1
         self._shown_at = {
             text: shown_at
@@ -77,6 +79,7 @@ class OverlayView(Screen):
         """In a window that shows no game: a sentence beneath the list of players, which then never closes."""
         self.actions: tuple[Button, ...] = ()
         """The buttons beneath the caption."""
+        self.has_focus = True
         self._model = model
         self._corner = corner
         self._key = key
@@ -168,7 +171,8 @@ class OverlayView(Screen):
         notices = self._model.take_notices()
         if self._shows_players:  # the list has the warning, and a notice would cover it
             notices = [each for each in notices if each != state.warning]
-        self._notices.update(notices, self._frame_at, capacity=1 if self.dialog else 3)
+        is_unseen = bool(self.caption) and not self.has_focus  # the client's window probably covers this one
+        self._notices.update(notices, self._frame_at, 1 if self.dialog else 3, keeps_last=is_unseen)
 
     @property
     def _shows_players(self) -> bool:

@@ -222,6 +222,7 @@ class Overlay:
             if not self._view.cards:  # the first frame
                 _check_window()
         self._release_lost_keys()
+        self._view.has_focus = pygame.key.get_focused()
         self._view.update(surface.get_size(), time.monotonic())
         self._toolkit.free_pointer(self._view.dialog is not None)
         self._toolkit.draw(surface, self._view.cards)

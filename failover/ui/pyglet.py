@@ -227,7 +227,10 @@ class Overlay:
                 return view.on_key_release(key_name(symbol))
             case "on_text", _:
                 return view.is_holding_key
+            case "on_activate", _:
+                view.has_focus = True
             case "on_deactivate", _:
+                view.has_focus = False
                 view.release_keys()
         return self._toolkit.handle_mouse(view, event, arguments)
 

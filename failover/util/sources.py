@@ -1,7 +1,8 @@
 """Computes the digest by which two computers compare their copies of a game's rules or of its server script.
 
-The digest covers the whole text of one file, and the functions of the game's other modules that it imports,
-directly or not. Those modules' other statements are left out, because that is where a player's own settings are.
+The digest covers the whole text of one file. Of the game's other modules that it imports, directly or not, it
+covers the functions, the classes, and the variables that any of these files reads. The other variables are left
+out, because a module can also hold a player's own settings.
 
 Equal copies must never differ, so the digest depends only on the text: not on the Python version, the line
 endings, the names of files, or which modules happen to be loaded. An empty digest stands for an unknown source.
@@ -34,7 +35,11 @@ class _Import(NamedTuple):
 
 class _Source(NamedTuple):
     text: str
-    functions: list[str]
+    definitions: list[str]
+    """The text of each function and class."""
+    assignments: list[tuple[str, str]]
+    """The name and the text of each assignment."""
+    read_names: set[str]
     imports: list[_Import]
 
 
@@ -60,8 +65,11 @@ def file_digest(path: Path) -> bytes:
     files = game_files(path)
     with suppress(OSError, SyntaxError, ValueError):
         if files:
-            functions = sorted(text for each in files[1:] for text in _read(each).functions)
-            described = json.dumps([_read(files[0]).text, functions])
+            main, *others = map(_read, files)
+            read_names = main.read_names.union(*(each.read_names for each in others))
+            definitions = [text for each in others for text in each.definitions]
+            assignments = [text for each in others for name, text in each.assignments if name in read_names]
+            described = json.dumps([main.text, sorted(definitions + assignments)])
             return hashlib.blake2b(described.encode(), digest_size=DIGEST_SIZE).digest()
     return b""
 
@@ -115,13 +123,25 @@ def _parse(text: str) -> _Source:
     with warnings.catch_warnings(action="ignore"):  # importing the module reports these
         tree = ast.parse(text)
     lines = text.split("\n")
-    source = _Source(text, [], [])
+
+    def text_of(node: ast.stmt, *decorators: ast.expr) -> str:
+        first = decorators[0].lineno if decorators else node.lineno
+        return "\n".join(lines[first - 1 : node.end_lineno])
+
+    source = _Source(text, [], [], set(), [])
     for node in ast.walk(tree):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
-            source.functions.append("\n".join(lines[node.lineno - 1 : node.end_lineno]))
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+            source.definitions.append(text_of(node, *node.decorator_list))
+        elif isinstance(node, ast.Assign | ast.AnnAssign | ast.AugAssign):
+            targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+            names = {each.id for target in targets for each in ast.walk(target) if isinstance(each, ast.Name)}
+            source.assignments.extend((name, text_of(node)) for name in names)
+        elif isinstance(node, ast.Name | ast.Attribute) and isinstance(node.ctx, ast.Load):
+            source.read_names.add(node.id if isinstance(node, ast.Name) else node.attr)
         elif isinstance(node, ast.Import):
             source.imports.extend(_Import(0, tuple(each.name.split("."))) for each in node.names)
         elif isinstance(node, ast.ImportFrom):
             package = node.module.split(".") if node.module else []
             source.imports.extend(_Import(node.level, (*package, each.name)) for each in node.names)
+            source.read_names.update(each.name for each in node.names)
     return source

@@ -14,7 +14,7 @@ from failover import UsageError
 from failover.hosting.server.messages import VARIABLE
 from failover.node.hosting.watchdog_command import is_packed, packed_executable
 from failover.util.portability import SERVER_ARGUMENT
-from failover.util.sources import file_digest, packed_digest
+from failover.util.sources import file_digest, game_files, packed_digest
 
 Role = Literal["server", "client"]
 Stamps = dict[Path, tuple[int, int]]
@@ -40,10 +40,11 @@ class Command:
         return file_digest(main_file(self.path))
 
     def read_stamps(self) -> Stamps:
-        """Return what changes when the script or a module beside it is edited, or a package is installed."""
+        """Return what changes when the script or one of its modules is edited, or a package is installed."""
         if self.path is None:
             return {}
         paths = {self.path, *(Path(each) for each in sys.path if str(each).endswith("-packages"))}
+        paths.update(game_files(main_file(self.path)))
         with suppress(OSError):
             paths.update(self.path.parent.glob("*.py"))
         stamps = {}

@@ -6,11 +6,12 @@ import sys
 from collections import deque
 
 from failover.hosting.availability import STEP_S
-from failover.hosting.children.command import Command
+from failover.hosting.children.command import Command, main_file
 from failover.hosting.children.output import log_file, log_for_author
 from failover.hosting.player.phases import FAILURES_MAX
 from failover.hosting.player.server import Server
 from failover.rooms import is_tryout
+from failover.util.sources import game_files
 from failover.worlds import NO_WORLD
 
 UNSAVED_S = 8.0
@@ -124,9 +125,12 @@ class Advice:
                 f"{self._name} has been answering its players for {STALE_S:.0f} seconds since it last saved a "
                 "change, so the next host would go back that far; call host.save(world) after each change",
             )
-        path = self._command.path
-        if is_tryout() and path and self._command.read_stamps().get(path) != server.process.stamps.get(path):
-            self._warn("edit", f"{self._name} has changed, but the game runs the old one; press e to restart")
+        if is_tryout() and self._command.path and (stamps := self._command.read_stamps()) != server.process.stamps:
+            for path in game_files(main_file(self._command.path)):
+                if stamps.get(path) != server.process.stamps.get(path):
+                    self._warn(
+                        "edit", f"{path.name} has changed, but the game runs the old one; press e to restart"
+                    )
 
     def _is_save_stale(self, server: Server, world: bytes | None) -> bool:
         if server.end is None or world == NO_WORLD or server.ending:

@@ -58,13 +58,17 @@ class Readiness:
             return Status(Ability.DOUBTFUL, f"{self._command.name} cannot load the world. {problem}")
         return None
 
-    def retry_if_edited(self, process: ScriptProcess) -> bool:
-        """Like `retry`, but only if the script's source has changed."""
-        return self._has_failed(process) and self._command.read_stamps() != process.stamps and self.retry(process)
+    def retry_if_edited(self, process: ScriptProcess, *, is_between_matches: bool) -> bool:
+        """Like `retry`, but only if the source has changed. Between matches, a working standby is replaced too."""
+        is_replaceable = is_between_matches or self._has_failed(process)
+        return is_replaceable and self._command.read_stamps() != process.stamps and self._discard(process)
 
     def retry(self, process: ScriptProcess) -> bool:
         """Discard a process that has failed or is late, and return whether that is so."""
-        if not self._has_failed(process) or not self._life.retry():
+        return self._has_failed(process) and self._discard(process)
+
+    def _discard(self, process: ScriptProcess) -> bool:
+        if not self._life.retry():
             return False
         process.kill()
         self.printed_failure = 0

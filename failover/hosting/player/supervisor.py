@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from hashlib import blake2b
 from typing import NoReturn
 
 import trio
@@ -33,7 +34,7 @@ from failover.hosting.role import HostRole
 from failover.hosting.server import messages
 from failover.logs import player_logger
 from failover.node.member_internals import HostInternals, MemberInternals
-from failover.rooms import InvalidMove, Player, Reply
+from failover.rooms import InvalidMove, Player, Reply, is_tryout
 from failover.rooms.own_server import PROBLEM_SIZE_MAX, OwnServer, ServerLink, WorldLog
 from failover.util.signals import Signal
 from failover.util.trio_tools import ki_protected, open_unwrapping_nursery
@@ -138,7 +139,7 @@ class Supervisor(OwnServer):
 
     def on_linked(self, link: ServerLink) -> None:
         self._role.on_linked(link)
-        link.set_source_digest(self._process.source_digest)
+        link.set_source_digest(self._source_digest)
         link.watch_restarts(self._on_restart_request)
 
     def on_event(self, event: failover.Event) -> None:
@@ -350,12 +351,20 @@ class Supervisor(OwnServer):
         self._role.availability.script_status = status
         if self._dialer is not None:
             # A script that fails must not be the standard by which a corrected one is ranked last.
-            self._role.link.set_source_digest(self._process.source_digest if status is None else b"")
+            self._role.link.set_source_digest(self._source_digest if status is None else b"")
+
+    @property
+    def _source_digest(self) -> bytes:
+        """`max_players` is one of the rules too, although it is not in the script."""
+        digest = self._process.source_digest
+        return digest and blake2b(digest + bytes([self._role.link.max_players]), digest_size=len(digest)).digest()
 
     async def _watch_standby(self) -> NoReturn:
         while True:
             await trio.sleep(STANDBY_POLL_S)
-            if self._readiness.retry_if_edited(self._process):
+            # The players of `failover try` share one script, and would report each other's copies as different.
+            is_between_matches = self._role.link.room.is_gathering and not is_tryout()
+            if self._readiness.retry_if_edited(self._process, is_between_matches=is_between_matches):
                 self._advice.on_retry()
                 self._advance()
             else:

@@ -42,6 +42,8 @@ class Copies:
         self._reported: set[tuple[MemberId, bytes, bytes]] = set()
         """Each member that has been named, with its digest and the host's."""
         self._differs = False
+        self.differing: frozenset[MemberId] = frozenset()
+        """The members whose rules differ from the host's. Any thread may read this."""
         self.was_host_older = False
         """Whether the latest host other than this member has sent no digest, and so has an older library."""
 
@@ -115,6 +117,7 @@ class Copies:
         digests = self._digests | {member.id: self._own}
         hosted = digests.get(self._host, b"")
         differing = {each for each, digest in digests.items() if digest and hosted and digest != hosted}
+        self.differing = frozenset(differing)
         if member.id in differing and not self._differs:
             MemberInternals(member).status_changed.notify()
         self._differs = member.id in differing

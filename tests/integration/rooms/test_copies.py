@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from failover.rooms import RulesDiffer, saved_rooms
+from failover.ui import OverlayModel
 
 RULES = """
 from failover.rooms import Game, move
@@ -65,6 +66,13 @@ async def test_a_copy_that_differs_is_named_and_is_the_last_to_take_over(party, 
     await trio.sleep(60)
     expected = [RulesDiffer("Ben", "Ada")] if step == 1 else []
     assert ben.seen(RulesDiffer) == cyn.seen(RulesDiffer) == expected
+
+
+async def test_the_list_of_players_marks_a_copy_that_differs(party, copy):
+    ada, *_ = await gather(party, [copy(10), copy(1), copy(10)])
+    ada.seen()
+    rows = OverlayModel(ada.room).state().players
+    assert [each.name for each in rows if "Different copy" in each.notes] == ["Ben"]
 
 
 async def test_a_handover_to_a_copy_that_differs_is_obeyed_and_lasts(party, copy):

@@ -201,11 +201,15 @@ def test_a_move_counts_once_if_the_server_dies_before_it_answers(tmp_path, fatal
 def test_try_warns_of_a_server_that_never_saves_and_of_an_edit(tmp_path):
     readme.write_script_game(tmp_path)
     server = tmp_path / "server.py"
-    server.write_text(re.sub(r"reply = host.save\(world\)|reply.result\(\)", "pass", server.read_text()))
+    unsaved = re.sub(r"reply = host.save\(world\)|reply.result\(\)", "pass", server.read_text())
+    server.write_text(f"import mine.model\n{unsaved}")
+    model = tmp_path / "mine" / "model.py"
+    model.parent.mkdir()
+    model.write_text("GOLD = 1")
     with Program(sys.executable, "-m", "failover", "try", "--players", "2", "client.py", cwd=tmp_path) as game:
         game.expect("Gold: 1")
-        readme.write_script_game(tmp_path)
-        game.expect("server.py has changed.* press e")
+        model.write_text("GOLD = 10")
+        game.expect("model.py has changed.* press e")
         game.expect(r"without calling host.save\(world\).* share one folder")
         game.type("q")
         game.finish()

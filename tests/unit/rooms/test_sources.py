@@ -6,11 +6,11 @@ from failover.util.sources import file_digest
 
 GAME = {
     "rules.py": "import settings\nfrom engine import combat\n\nSTEP = 10\n\ndef later():\n    import scoring\n",
-    "settings.py": "NAME = 'Ada'\n\nclass Keys:\n    up = 'w'\n\ndef load():\n    return NAME\n",
+    "settings.py": "NAME = 'Ada'\nGOLD = 7\nSPEED: int = 8\n\n@register(1)\nclass Card:\n    cost = 9\n",
     "engine/__init__.py": "",
     "engine/combat.py": "from .dice import roll\n\nclass Unit:\n    def hit(self):\n        return 3\n",
     "engine/dice.py": "import engine.combat\n\ndef roll():\n    return 'é\\d' and 4\n",
-    "scoring.py": "def score():\n    return 5\n",
+    "scoring.py": "from settings import GOLD as G\n\ndef score():\n    return 5 + G + settings.SPEED\n",
     "window.py": "import rules\n\ndef draw():\n    return 6\n",
 }
 
@@ -29,13 +29,13 @@ def original(tmp_path):
     return digest
 
 
-@pytest.mark.parametrize("edit", ["STEP = 10", "return 3", "and 4", "return 5"])
-def test_an_edit_of_the_rules_or_of_a_function_that_they_import_is_a_difference(tmp_path, original, edit):
+@pytest.mark.parametrize("edit", ["STEP = 10", "return 3", "and 4", "return 5", "= 7", "= 8", "= 9", "register(1"])
+def test_an_edit_of_the_rules_or_of_what_they_use_is_a_difference(tmp_path, original, edit):
     assert file_digest(install(tmp_path, edit, f"{edit}0")) not in (original, b"")
 
 
-@pytest.mark.parametrize(("old", "new"), [("'Ada'", "'Ben'"), ("'w'", "'z'"), ("return 6", "return 7")])
-def test_settings_and_modules_that_the_rules_do_not_import_are_no_difference(tmp_path, original, old, new):
+@pytest.mark.parametrize(("old", "new"), [("'Ada'", "'Ben'"), ("return 6", "return 7")])
+def test_settings_and_modules_that_the_rules_do_not_use_are_no_difference(tmp_path, original, old, new):
     assert file_digest(install(tmp_path, old, new)) == original
 
 
@@ -45,7 +45,7 @@ def test_line_endings_and_a_byte_order_mark_are_no_difference(tmp_path, original
 
 
 def test_the_digest_is_the_same_on_every_system_and_python(original):
-    assert original.hex() == "bf959a6bed752c"
+    assert original.hex() == "930bc39a1df7a2"
 
 
 def test_the_name_of_the_file_and_a_copy_of_the_library_beside_it_are_no_difference(tmp_path):

@@ -86,6 +86,19 @@ def test_a_window_without_a_game_shows_a_warning_once(window):
     assert text_of(window.view).count("Ben has left.") == 1
 
 
+def test_a_window_without_a_game_keeps_its_last_notice_until_it_has_had_the_focus(window):
+    window.view.caption = "The game runs beside this window."
+    window.view.has_focus = False
+    window.notify("Ben joined.")
+    window.notify("Ben has another copy.")
+    window.wait(30)
+    window.view.has_focus = True
+    window.wait(3)
+    assert "Ben has another copy." in text_of(window.view)
+    window.wait(5)
+    assert "Ben" not in text_of(window.view)
+
+
 def test_a_window_without_a_game_keeps_its_badge_clear_and_shows_the_kick_buttons():
     window = Window(size=(540, 460))
     window.view.caption = "The game runs beside this window."

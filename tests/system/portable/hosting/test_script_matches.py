@@ -121,6 +121,32 @@ def test_a_save_that_equals_the_last_one_of_the_previous_match_is_committed(game
     assert game.start("Ada", server=script, max_players=1).ask("save") == ["same"]
 
 
+def test_an_edit_between_two_matches_takes_effect_in_the_next_one(game, tmp_path):
+    ending = """
+        def answer_or_end(connection, address):
+            with connection, connection.makefile("rw") as stream:
+                for line in stream:
+                    if line == "end\\n":
+                        host.end("Over.", rematch=True).result()
+                    print(json.dumps(EDITION), file=stream, flush=True)
+    """
+
+    def write(edition):
+        start = f"EDITION = {edition!r}\nprint('standby', EDITION)\n"
+        return write_script(
+            tmp_path, start, ATTACH, ending, SERVE.replace("address))", "address), answer_or_end)")
+        )
+
+    ada = game.start("Ada", server=write("old"), max_players=1)
+    assert ada.ask("end") == "old"
+    ada.hang_up()
+    wait_for(lambda: ada.output.count("standby old") == 2, "the next standby")
+    write("edited")
+    ada.expect("standby edited")
+    ada.choose("again")
+    assert ada.ask("edition") == "edited"
+
+
 def test_a_player_keeps_the_result_until_choosing_while_the_others_play_on(game):
     ada, ben, cyn = players = [game.start(name) for name in ("Ada", "Ben", "Cyn")]
     wait_until_hosting(*players)
@@ -186,7 +212,7 @@ def test_quitting_between_matches_keeps_the_seat_and_a_returner_joins_whatever_i
     assert "Second." not in ada.output
 
 
-def test_a_newcomer_gets_the_lowest_seat_that_a_kick_or_leaving_has_freed(game):
+def test_a_newcomer_gets_the_lowest_free_seat_but_ranks_after_the_earlier_players(game):
     ada, ben, cyn = players = [game.start(name, max_players=28) for name in ("Ada", "Ben", "Cyn")]
     wait_until_hosting(*players)
     game.kick(ada, ben)
@@ -197,7 +223,7 @@ def test_a_newcomer_gets_the_lowest_seat_that_a_kick_or_leaving_has_freed(game):
     wait_until_hosting(cyn, ada, dev)
     ada.type("leave")
     wait_for(lambda: cyn.ask("table")["seats"] == {"Dev": 1, "Cyn": 2}, "the seat to be free")
-    assert cyn.ask("table")["owner"] == "Dev"
+    assert cyn.ask("table")["owner"] == "Cyn"
 
 
 def test_a_returning_player_gets_the_same_port_if_it_is_free(game):

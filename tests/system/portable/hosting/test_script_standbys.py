@@ -68,6 +68,7 @@ def test_a_script_that_differs_is_named_once_and_is_the_last_to_take_over(game, 
     cyn.expect("Ben is now the host")
     assert cyn.ask("first") == ["first"]
     assert [each.output.count("differs") for each in (ada, ben, cyn)] == [1, 1, 1]
+    game.start("Dev", server=str(tmp_path / "Ben" / "server.py"), max_players=9).expect("Dev's copy .* differs")
 
 
 def test_an_outdated_script_is_noticed_once_the_world_needs_the_new_one(game, tmp_path):
