@@ -5,10 +5,10 @@ end the server, so only these do so at once:
 
 - the main thread;
 - a thread that saves, and is older than the first connection, such as a physics loop;
-- an asyncio task that has kept saving since before that connection, and whose exception no other task retrieves.
+- an asyncio task that has saved before that connection, and whose exception no other task retrieves.
 
-Any other thread, and any other task that has saved, is reported to the player's process, which sees the traffic,
-and so can judge whether it was a game loop; see `player/loops.py`.
+Any other thread or task is reported to the player's process, which sees the traffic, and so can judge whether it
+was a game loop; see `player/loops.py`.
 """
 
 import sys
@@ -20,7 +20,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
-from types import TracebackType
+from inspect import CO_COROUTINE
+from sys import monitoring
+from types import CodeType, TracebackType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
 
@@ -30,7 +32,6 @@ from failover.hosting.server.reports import crash_message
 if TYPE_CHECKING:
     import asyncio
 
-LOOP_SAVES_MIN = 10
 RETRIEVAL_S = 0.2
 SAVES_KEPT = 250
 """This covers a second of the fastest loops."""
@@ -43,6 +44,8 @@ class _Activity:
     is_early: bool
     """Whether it has called the library before the first connection."""
     has_player: bool = False
+    is_watched: bool = False
+    """Whether an exception has passed through a task, so that its end will be checked."""
     saved_at: deque[float] = field(default_factory=lambda: deque(maxlen=SAVES_KEPT))
 
 
@@ -71,16 +74,18 @@ class CrashWatch:
         sys.excepthook = self._on_main_error
         threading.excepthook = self._on_thread_error
         sys.unraisablehook = self._on_unraisable
+        # asyncio has no hook for a task that fails while the script still refers to it.
+        self.tool_id = max(each for each in range(monitoring.OPTIMIZER_ID) if not monitoring.get_tool(each))
+        monitoring.use_tool_id(self.tool_id, "failover")
+        monitoring.register_callback(self.tool_id, monitoring.events.PY_UNWIND, self._on_unwind)
+        monitoring.set_events(self.tool_id, monitoring.events.PY_UNWIND)
 
     def record_save(self) -> None:
         """Record that the calling thread or task saves the world."""
         now = time.monotonic()
         self._activity_of(threading.current_thread()).saved_at.append(now)
         if task := _current_task():
-            saved_at = self._activity_of(task).saved_at
-            saved_at.append(now)
-            if len(saved_at) == 1:
-                task.add_done_callback(self._on_task_done)
+            self._activity_of(task).saved_at.append(now)
 
     def record_player_lookup(self) -> None:
         """Record that the calling thread or task serves a player."""
@@ -130,6 +135,13 @@ class CrashWatch:
         if isinstance(error, Exception):
             self._report(error, activity)
 
+    def _on_unwind(self, code: CodeType, offset: int, error: BaseException) -> None:
+        if code.co_flags & CO_COROUTINE and isinstance(error, Exception) and (task := _current_task()):
+            activity = self._activity_of(task)
+            if not activity.is_watched:
+                activity.is_watched = True
+                task.add_done_callback(self._on_task_done)
+
     def _on_task_done(self, task: asyncio.Task[Any]) -> None:
         if _has_unretrieved_error(task):
             task.get_loop().call_later(RETRIEVAL_S, self._check_task, task)
@@ -137,7 +149,7 @@ class CrashWatch:
     def _check_task(self, task: asyncio.Task[Any]) -> None:
         if _has_unretrieved_error(task) and (error := task.exception()):
             activity = self._activity_of(task)
-            if activity.is_early and len(activity.saved_at) >= LOOP_SAVES_MIN:
+            if activity.is_early and activity.saved_at:
                 self._on_crash(error, partial(traceback.print_exception, error))
             else:
                 traceback.print_exception(error)

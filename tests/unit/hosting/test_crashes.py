@@ -21,22 +21,31 @@ def watch(monkeypatch, reported):
     for module, hook in ((sys, "excepthook"), (sys, "unraisablehook"), (threading, "excepthook")):
         monkeypatch.setattr(module, hook, lambda *_: None)
     monkeypatch.setattr(crashes, "RETRIEVAL_S", 0)
-    return CrashWatch(
+    watch = CrashWatch(
         lambda error, print_traceback: reported.append("crash"),
         lambda report: reported.append((len(report.save_ages_s), report.has_player)),
     )
+    yield watch
+    sys.monitoring.free_tool_id(watch.tool_id)
 
 
 def save_and_fail(watch, kind):
     if kind == "handler":
         watch.record_player_lookup()
-    for _ in range(1 if kind == "brief" else 100):
+    for _ in range({"brief": 1, "early and brief": 1, "unsaved": 0}.get(kind, 100)):
         watch.record_save()
         watch.record_connection(40_000)
     raise ValueError
 
 
-CASES = {"early": ["crash"], "late": [(100, False)], "handler": [(100, True)], "brief": [(1, False)]}
+CASES = {
+    "early": ["crash"],
+    "early and brief": ["crash"],
+    "late": [(100, False)],
+    "handler": [(100, True)],
+    "brief": [(1, False)],
+    "unsaved": [(0, False)],
+}
 
 
 @pytest.mark.parametrize(("kind", "expected"), (CASES | {"awaited": []}).items())
@@ -52,7 +61,7 @@ def test_a_task_that_crashes_is_reported_unless_another_handles_its_error(watch,
             await asyncio.sleep(0)
         task.exception()
 
-    if kind != "early":
+    if "early" not in kind:
         watch.record_connection(40_000)
     asyncio.run(main())
     assert reported == expected
@@ -60,7 +69,7 @@ def test_a_task_that_crashes_is_reported_unless_another_handles_its_error(watch,
 
 @pytest.mark.parametrize(("kind", "expected"), CASES.items())
 def test_a_thread_that_crashes_is_reported(watch, reported, kind, expected):
-    if kind != "early":
+    if "early" not in kind:
         watch.record_connection(40_000)
     thread = threading.Thread(target=save_and_fail, args=(watch, kind))
     thread.start()
