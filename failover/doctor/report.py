@@ -20,8 +20,6 @@ class Grade(Enum):
 
 
 class Line(NamedTuple):
-    """One line of the report."""
-
     grade: Grade
     check: str
     text: str

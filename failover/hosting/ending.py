@@ -74,7 +74,6 @@ class WindDown:
 
     @property
     def stage(self) -> Stage:
-        """The server's stage."""
         if not self._ended_s:
             return Stage.RUNNING
         if self._ended_s < LAST_MESSAGES_S:

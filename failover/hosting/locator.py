@@ -72,7 +72,6 @@ class Locator:
         self._explained: set[str] = set()
 
     def on_event(self, event: failover.Event) -> None:
-        """Handle one of the member's events."""
         if isinstance(event, HostChanged):
             self.host = event
             self._reset()

@@ -28,7 +28,6 @@ class PortPair:
     udp: socket.socket
 
     def close(self) -> None:
-        """Release the port."""
         self.tcp.close()
         self.udp.close()
 

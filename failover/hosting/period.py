@@ -81,7 +81,6 @@ class Period:
                 self.saves.confirm(save.number)
 
     def end(self, text: str) -> Reply[None]:
-        """See `Hosting.end`."""
         with self._end_lock:
             if self._end is None and (self.stop_reason or not self._accepts_end):
                 return refused_end()

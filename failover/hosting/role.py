@@ -85,13 +85,11 @@ class HostRole:
         return period
 
     def on_linked(self, link: ServerLink) -> None:
-        """See `OwnServer`."""
         self.link = link
         self.locator = Locator(link.member, self.clock, link.bind)
         self.is_closing = False
 
     def on_event(self, event: failover.Event) -> None:
-        """See `OwnServer`."""
         if isinstance(event, failover.StopHost) and self.period is not None and self.period.epoch == event.epoch:
             self.period.has_ended_for_fitness = event.is_for_fitness
             self.period.saves.fail(event.reason)
@@ -131,7 +129,6 @@ class HostRole:
 
     @property
     def has_lagging_players(self) -> bool:
-        """See `Ending.has_lagging_players`."""
         disconnected = {each.id for each in self.link.member.members if not each.is_connected}
         return bool(self.link.ending) and self.ending.has_lagging_players(disconnected)
 
@@ -167,7 +164,6 @@ class HostRole:
             self.link.notify()
 
     async def prepare_handover(self, successor: Player) -> None:
-        """See `OwnServer`."""
         if self.link.status_of(successor.id).ability is Ability.UNRESPONSIVE:
             raise InvalidMove(f"{successor.name}'s game is not responding, and cannot host.")
         if period := self.period:
@@ -175,7 +171,6 @@ class HostRole:
             await period.flush_earlier()
 
     async def finish(self) -> None:
-        """See `OwnServer`."""
         self.is_closing = True
         period = self.period
         if period is None or not period.host.is_running():

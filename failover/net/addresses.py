@@ -48,7 +48,6 @@ class HopLimitedAddress(Address):
 
     @classmethod
     def of(cls, address: Address, ttl: int) -> Address:
-        """Return `address` with this TTL."""
         limited = cls(*address)
         limited.ttl = ttl
         return limited

@@ -537,7 +537,6 @@ class Peers:
         peer.initiator.start(now)
 
     def is_contact_connected(self, contact: MemberId) -> bool:
-        """Return whether this member is connected to `contact` as a joiner."""
         return contact in self._contacts and self._contacts[contact].is_connected
 
     def disconnect_contact(self, contact: MemberId) -> None:

@@ -61,17 +61,14 @@ class MemberInternals:
 
     @property
     def status_changed(self) -> Signal:
-        """See `Lifecycle.status_changed`."""
         return self._parts.lifecycle.status_changed
 
     @property
     def changed(self) -> Signal:
-        """See `Lifecycle.changed`."""
         return self._parts.lifecycle.changed
 
     @property
     def polled(self) -> Signal:
-        """See `Presence.polled`."""
         return self._parts.presence.polled
 
     @property
@@ -81,12 +78,10 @@ class MemberInternals:
 
     @property
     def promise_s(self) -> float:
-        """See `Timing`."""
         return self._parts.context.settings.timing.promise_s
 
     @property
     def storage_error(self) -> str:
-        """See `Status.storage_error`."""
         return self._parts.lifecycle.storage_error
 
     def record_kick(self, index: int, name: str) -> None:
@@ -94,15 +89,12 @@ class MemberInternals:
         self._parts.meetings.kicks.record(LogIndex(index), name)
 
     def watch_refusals(self, on_refused: Callable[[str, str], None]) -> None:
-        """Set `JoinApproval.on_unsuitable`."""
         self._parts.approval.on_unsuitable = on_refused
 
     def guard_snapshots(self, may_store: Callable[[Any], bool]) -> None:
-        """Set `Snapshots.may_store`."""
         self._parts.snapshots.may_store = may_store
 
     def mark_ended(self, has_ended: bool) -> None:
-        """Set `GenerationMeetings.has_ended`."""
         self._parts.meetings.has_ended = has_ended
 
     def has_ended(self, generation: bytes | None) -> bool:
@@ -110,7 +102,6 @@ class MemberInternals:
         return generation in self._parts.meetings.ended_generations.values()
 
     def relay_status(self) -> RelayStatus | None:
-        """See `Status.relay`."""
         return self._parts.relay.status()
 
     @property
@@ -126,27 +117,22 @@ class MemberInternals:
 
     @property
     def tolerance_changed(self) -> Signal:
-        """See `LinkMonitor.tolerance_changed`."""
         return self._parts.links.tolerance_changed
 
     @property
     def membership(self) -> Membership | None:
-        """See `CoreView.membership`."""
         return self._parts.engine.view.membership
 
     @property
     def are_links_independent(self) -> bool:
-        """See `LinkMonitor.are_links_independent`."""
         return self._parts.links.are_links_independent
 
     @property
     def sole_link(self) -> MemberId | None:
-        """See `LinkMonitor.sole_link`."""
         return self._parts.links.sole_link
 
     @property
     def host(self) -> MemberId | None:
-        """See `Status.host`."""
         return self._parts.engine.view.host
 
     def path_to(self, member: MemberId) -> AnyAddress | None:
@@ -154,7 +140,6 @@ class MemberInternals:
         return self._parts.engine.with_peers(lambda peers, _: peers.path_to(member))
 
     def is_relayed(self, member: MemberId) -> bool:
-        """See `HostInternals.is_relayed`."""
         return isinstance(self.path_to(member), RelayedAddress)
 
     @property
@@ -163,7 +148,6 @@ class MemberInternals:
         return self._parts.engine.with_peers(lambda peers, _: peers.drains)
 
     def is_connected(self, member: MemberId) -> bool:
-        """See `Engine.is_connected`."""
         return self._parts.engine.is_connected(member)
 
     def has_exited(self, member: MemberId) -> bool:
@@ -191,7 +175,6 @@ class MemberInternals:
 
     @property
     def is_disk_stalled(self) -> bool:
-        """See `StallWatch.is_disk_stalled`."""
         return self._parts.stalls.is_disk_stalled
 
     @property
@@ -218,7 +201,6 @@ class MemberInternals:
         return self._parts.snapshots.received_count
 
     def followers(self) -> dict[MemberId, FollowerStatus]:
-        """See `Core.followers`."""
         return self._parts.engine.with_core(Core.followers)
 
     def is_delivering_to(self, member: MemberId) -> bool:
@@ -230,7 +212,6 @@ class MemberInternals:
         return sum(map(len, self._parts.replica.snapshot()))
 
     def skip_ahead(self, member: MemberId) -> None:
-        """See `Core.skip_ahead`."""
         self._parts.loop.command(lambda core, now: core.skip_ahead(member, now))
 
     def avoid_hosting(self, seconds: float) -> None:
@@ -239,7 +220,6 @@ class MemberInternals:
 
     @contextmanager
     def nominating(self, member: MemberId) -> Iterator[None]:
-        """See `Core.nominate`."""
         self._parts.engine.with_core(lambda core, _: core.nominate(member))
         try:
             yield
@@ -292,7 +272,6 @@ class HostInternals:
 
     @property
     def changed(self) -> Signal:
-        """See `Lifecycle.changed`."""
         return self._context.lifecycle.changed
 
     @property
@@ -329,19 +308,15 @@ class HostInternals:
         return self._engine.with_core(Core.status).durable_index
 
     def followers(self) -> dict[MemberId, FollowerStatus]:
-        """See `Core.followers`."""
         return self._engine.with_core(Core.followers)
 
     def awaited_deliveries(self) -> dict[MemberId, Delivery]:
-        """See `stall_watch.awaited_deliveries`."""
         return awaited_deliveries(self._engine)
 
     def skip_notice(self, index: int) -> None:
-        """See `Core.skip_notice`."""
         self._engine.with_core(lambda core, _: core.skip_notice(LogIndex(index)))
 
     def restart_commit_timeout(self) -> None:
-        """See `Core.restart_commit_timeout`."""
         self._engine.with_core(Core.restart_commit_timeout)
 
     def base_round_trip_s(self, member: MemberId) -> float:

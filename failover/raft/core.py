@@ -110,12 +110,10 @@ class Core:
 
     @property
     def me(self) -> MemberId:
-        """This member's id."""
         return self._state.me
 
     @property
     def term(self) -> Term:
-        """The current term."""
         return self._state.term
 
     @property
@@ -125,7 +123,6 @@ class Core:
 
     @property
     def role(self) -> Role:
-        """This member's current role."""
         if self._leader_role is not None:
             return Role.LEADER
         election = self._candidate_role.election

@@ -74,7 +74,6 @@ class Election:
         return min(self.expires_at, min(self._send_at.values(), default=math.inf))
 
     def send_requests(self, now: float) -> None:
-        """Send the requests that are due."""
         for voter, due in self._send_at.items():
             if due <= now:
                 self._send_request(voter, now)
@@ -90,7 +89,6 @@ class Election:
         return stage is self.stage and response.request_term == self.term
 
     def count(self, sender: MemberId, response: PreVoteResponse | VoteResponse, now: float) -> None:
-        """Count a response to this round."""
         if sender not in self._send_at and sender not in self._granted | self._refused:
             return  # the sender is not a voter in this round
         self.responded.add(sender)

@@ -35,7 +35,6 @@ class DecayingMax:
         self._at = -math.inf
 
     def add(self, sample: float, now: float) -> None:
-        """Add a sample."""
         self._value = max(sample, self.value(now))
         self._at = now
 

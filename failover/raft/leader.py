@@ -134,7 +134,6 @@ class LeaderRole:
 
     @property
     def is_changing_membership(self) -> bool:
-        """Whether a membership change is in progress."""
         return self._state.log.membership_index > self._state.commit_index or self.membership.is_joint
 
     @property
@@ -146,7 +145,6 @@ class LeaderRole:
         return self._is_witness or self._state.me not in self.membership.all_voters
 
     def may_host(self, now: float) -> bool:
-        """Return whether this leader may become the host now."""
         return (
             not self.has_hosted
             and not self._is_caretaker
@@ -266,7 +264,6 @@ class LeaderRole:
     # --- heartbeats ---
 
     def on_response(self, sender: MemberId, message: AppendResponse | HeartbeatResponse, now: float) -> None:
-        """Handle a response from the current term."""
         progress = self.replication.progress.get(sender)
         if progress is None:
             return  # the sender was removed from the cluster while its response was in flight

@@ -110,7 +110,6 @@ class Log:
 
     @property
     def last_term(self) -> Term:
-        """The term of the last entry."""
         return self._entries[-1].term if self.last_index > self.base_index else self.base_term
 
     @property
@@ -168,7 +167,6 @@ class Log:
         return tuple(self._entries[start : max(end, start + 1)])
 
     def append(self, entry: Entry) -> None:
-        """Append one entry."""
         assert entry.index == self.last_index + 1 and entry.term >= self.last_term, "an entry is out of place"
         self._entries.append(entry)
         self._offsets.append(self._offsets[-1] + len(entry.command) + ENTRY_OVERHEAD)

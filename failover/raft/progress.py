@@ -244,7 +244,6 @@ class Progress:
         )
 
     def record_sent(self, message: AppendEntries, now: float) -> None:
-        """Record an append that is sent now."""
         if self._waiting_since == math.inf:
             self._waiting_since = now
         if self.retransmit_at == math.inf:

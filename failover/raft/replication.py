@@ -52,7 +52,6 @@ class Replication:
         return self._state.disk_progress.durable_index if member == self._state.me else LogIndex(0)
 
     def followers(self, now: float) -> dict[MemberId, FollowerStatus]:
-        """See `Core.followers`."""
         log = self._state.log
         committed = self._state.commit_index
         found = {}
@@ -137,7 +136,6 @@ class Replication:
             self._state.out.send_snapshot.append(member)
 
     def request_skip(self, member: MemberId, now: float) -> None:
-        """See `Core.skip_ahead`."""
         progress = self.progress.get(member)
         if progress is not None and progress.sending is not SNAPSHOT and member not in self._witnesses:
             progress.wants_skip = True

@@ -116,25 +116,20 @@ class RoomRandom(DeterministicRandom, Random):  # type: ignore[misc]  # the two 
     gauss_next = None
 
     def seed(self, a: object = None, version: int = 2) -> None:
-        """See `random.seed`."""
         self.setstate(((a,), 0, None))
 
     def getstate(self) -> tuple[Any, ...]:
-        """See `random.getstate`."""
         return self._seed, self._drawn, self.gauss_next
 
     def setstate(self, state: tuple[Any, ...]) -> None:
-        """See `random.setstate`."""
         self._seed, self._drawn, self.gauss_next = state
 
     def getrandbits(self, k: int, /) -> int:
-        """See `random.getrandbits`."""
         return int.from_bytes(b"".join(self._bits().to_bytes(8) for _ in range(0, k, 64))) >> (-k % 64)
 
     def sample[T](  # type: ignore[override]
         self, items: Sequence[T], count: int = 0, *, k: int | None = None, counts: Iterable[int] | None = None
     ) -> list[T]:
-        """See `random.sample`."""
         if k is None and counts is None:
             return DeterministicRandom.sample(self, items, count)
         return Random.sample(self, items, count if k is None else k, counts=counts)

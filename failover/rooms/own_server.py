@@ -115,7 +115,6 @@ class ServerLink:
 
     @property
     def is_paused(self) -> bool:
-        """See `Room.is_paused`."""
         return self._link.connectivity.paused is not None
 
     @property
@@ -162,12 +161,10 @@ class ServerLink:
 
     @property
     def server_id(self) -> bytes:
-        """See `RoomState.server_id`."""
         return self._member.state.room.server_id
 
     @property
     def server_failure(self) -> str:
-        """See `RoomState.server_failure`."""
         return self._member.state.room.server_failure
 
     @property
@@ -207,7 +204,6 @@ class ServerLink:
             await self._link.notifier.changed.wait()
 
     async def play_again(self, match: int) -> None:
-        """See `PlayAgain`."""
         await send_command(self._member, PlayAgain(match))
 
     async def start_match(self, match: int) -> None:
@@ -363,12 +359,10 @@ class OwnServer(Extension, ABC):
         """Get ready for `Room.hand_over`, or refuse it by raising `InvalidMove`."""
 
     def attach(self, member: Member[RoomView], link: Link, options: RoomOptions) -> None:
-        """See `Extension`."""
         link.prepare_handover = self.prepare_handover
         self.on_linked(ServerLink(member, link, options))
 
     async def serve(self, link: Link, host: Host[RoomView], proposer: Proposer) -> None:
-        """See `Extension`."""
         await link.notifier.wait_until(lambda: link.state is LinkState.ENTERED)
         if not link.notifier.is_closed:
             await self.run_as_host(WorldLog(host, proposer))

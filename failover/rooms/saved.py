@@ -143,7 +143,6 @@ class Summary:
 
     @property
     def has_ended(self) -> bool:
-        """See `SavedRoom`."""
         return bool(self.ending) or self.is_over
 
     @property

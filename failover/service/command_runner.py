@@ -95,7 +95,6 @@ class CommandRunner:
         return shorten(shlex.join(self.command)[:80])
 
     def report(self) -> Report:
-        """Return the command's current state."""
         if self.state == reports.FAILED and trio.current_time() >= self._failed_until:
             self._set_state(reports.STANDBY)
         now = command_supervisor.now()

@@ -34,7 +34,6 @@ class GameWatch:
         """Whether standard input is a terminal, which suggests that a person started the sidecar."""
 
     def on_connect(self) -> None:
-        """Record that a game has connected."""
         self._has_game = self._had_game = True
         self._change()
 

@@ -40,8 +40,6 @@ class PendingCall:
 
 
 class PendingCalls:
-    """The pending calls of one connection."""
-
     def __init__(self, nonce: bytes) -> None:
         self._nonce = nonce
         self._numbers = itertools.count()

@@ -59,7 +59,6 @@ class Application:
 
 
 def member_with_key(private_key: bytes) -> MemberId:
-    """Return the id of the member that has this private key."""
     return MemberId(public_key(SecretKey(private_key)))
 
 

@@ -154,7 +154,6 @@ class WitnessMachine:
     """A witness claims to support every version of the game rules, so that it never blocks an upgrade."""
 
     def apply(self, command: bytes, context: Context) -> bytes:
-        """Ignore the command."""
         return b""
 
     def view(self) -> object:

@@ -56,8 +56,6 @@ class _SharedConsole(Console):
 
 
 class TerminalScreens:
-    """See `launching.Screens`."""
-
     def __init__(self, title: str, *, has_program: bool) -> None:
         if sys.stdin is None:  # as under pythonw, where a traceback would be invisible too
             if sys.platform == "win32":

@@ -60,8 +60,6 @@ def open_window(title: str, theme: Theme) -> WindowScreens | None:
 
 
 class WindowScreens:
-    """See `launching.Screens`."""
-
     def __init__(self, window: Window, title: str) -> None:
         self.start_screen = window.start_screen
         self.close = window.close

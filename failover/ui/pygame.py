@@ -270,11 +270,9 @@ class LaunchWindow:
         """pygame can crash if this is garbage-collected before the window closes."""
 
     def start_screen(self, game: str, **options: Any) -> Hosting:
-        """Show the start screen."""
         return start_screen(game, title=self._title, theme=self._theme, **options)
 
     def add_overlay(self, hosting: Hosting, caption: str) -> OverlayView:
-        """Show the overlay from now on."""
         pygame.display.set_caption(caption)
         self._overlay = Overlay(hosting, theme=self._theme)
         return self._overlay._view
@@ -295,7 +293,6 @@ class LaunchWindow:
             self._sdl_window.focus()
 
     def close(self) -> None:
-        """Close the window."""
         pygame.display.quit()
 
 

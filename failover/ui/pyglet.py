@@ -248,11 +248,9 @@ class LaunchWindow:
         self._is_open = True
 
     def start_screen(self, game: str, **options: Any) -> Hosting:
-        """Show the start screen."""
         return start_screen(game, window=self._window, title=self._title, theme=self._theme, **options)
 
     def add_overlay(self, hosting: Hosting, caption: str) -> OverlayView:
-        """Show the overlay from now on."""
         self._window.set_caption(caption)
         self._window.push_handlers(on_close=self._on_close, on_key_press=lambda *_: True)  # Esc would close it
         red, green, blue = (each / 255 for each in self._theme.background)
@@ -287,7 +285,6 @@ class LaunchWindow:
         window.activate()
 
     def close(self) -> None:
-        """Close the window."""
         self._window.close()
 
     def _on_close(self) -> bool:

@@ -77,7 +77,6 @@ class FormName(NamedTuple):
         return "frozendict" in (self.name, self.codec)
 
     def encode(self) -> bytes:
-        """Return the stored form."""
         if self.is_constant:
             return encode([self.name])
         data = encode([self.name, self.codec, len(self.attributes), *self.attributes, *self.absent])

@@ -156,11 +156,9 @@ class GraphCodec(WorldCodec):
         return next(filter(None, map(Form.find_rename, self._forms_of(saved))), "")
 
     def record_constants(self, data: bytes) -> bytes:
-        """See `Identities`."""
         return self._identities.record_for(data)
 
     def installed(self, world: World) -> AbstractContextManager[object]:
-        """See `StoredVariables`."""
         return self.variables.installed(world)
 
     # --- the steps for `WorkingCopy` and `LiveWorld` ---

@@ -72,7 +72,6 @@ class LiveWorld:
         return world.state
 
     def largest_part(self, state: object) -> str:
-        """See `WorldCodec.largest_part`."""
         return self._codec.largest_part(self._world_of(state))
 
     def _world_of(self, state: object) -> World:

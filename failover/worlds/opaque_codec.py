@@ -36,7 +36,6 @@ class OpaqueCodec(WorldCodec):
         self.converter = Converter(Any, "state")
 
     def capture(self, world: World) -> bytes:
-        """Return the sealed world."""
         return bytes(world.state)
 
     def restore(

@@ -68,7 +68,6 @@ class Pipe:
         return self.has_read_all and self._has_peer_finished
 
     def on_frame_untrusted(self, frame: Frame) -> None:
-        """Handle one of the connection's frames."""
         if frame.kind is Kind.DATA or frame.kind is Kind.PART:
             self._on_data(frame)
         elif frame.kind is Kind.CREDIT:

@@ -114,7 +114,6 @@ class ServerEnd:
         return clients
 
     def on_packet_untrusted(self, sender: MemberId, packet: Packet) -> None:
-        """Handle a player's packet."""
         if not self._is_open():
             return
         tunnel = self.tunnels.get(sender)
@@ -134,7 +133,6 @@ class ServerEnd:
             self._send_packets(sender, [End(packet.tunnel)])
 
     def step(self, step_s: float, is_relayed: Callable[[MemberId], bool]) -> None:
-        """See `RemoteTunnel.step`."""
         paths = {each: is_relayed(each.peer) for each in self.tunnels.values() if isinstance(each, RemoteTunnel)}
         sharers = Counter(paths.values())
         for tunnel, has_relay in paths.items():

@@ -57,7 +57,6 @@ class Tunnel(ABC):
 
     @property
     def unacknowledged_since(self) -> float:
-        """See `Channel`."""
         return math.inf
 
     def add_pipe(self, connection: int | None = None) -> Pipe:
@@ -79,7 +78,6 @@ class Tunnel(ABC):
                 self.send(Frame(Kind.RESET, pipe.connection))
 
     def send(self, frame: Frame) -> None:
-        """Send a connection's frame."""
         self._outbox.add(frame)
         self.flush()
 
@@ -93,7 +91,6 @@ class Tunnel(ABC):
         """Send whatever is due. Call this when `is_open` becomes true."""
 
     def close(self) -> None:
-        """Close all connections."""
         if not self.is_closed:
             self.is_closed = True
             for pipe in self.pipes.values():
@@ -173,7 +170,6 @@ class RemoteTunnel(Tunnel):
 
     @property
     def unacknowledged_since(self) -> float:
-        """See `Channel`."""
         return self._channel.unacknowledged_since
 
     async def run(self) -> None:

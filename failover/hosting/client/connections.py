@@ -43,7 +43,6 @@ class Connections:
 
     @property
     def has_open(self) -> bool:
-        """Whether any connection is open."""
         return bool(self._opened_at)
 
     @property

@@ -96,7 +96,6 @@ class Advice:
         self._warn("exit", 'a server that exits is started again; to end the game, call host.end("Ada wins.")')
 
     def on_given_up(self) -> None:
-        """See `Life.has_given_up`."""
         verdict = f"after {FAILURES_MAX} failures, this computer will not run it again until a player asks"
         if self._command.path is not None:
             verdict += ", or it is edited"

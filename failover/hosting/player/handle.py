@@ -39,7 +39,6 @@ class ScriptHosting(Hosting):
 
     @property
     def call_count(self) -> int:
-        """See `ClientEnd.call_count`."""
         return self._supervisor.client.call_count
 
     @property
@@ -62,7 +61,6 @@ class ScriptHosting(Hosting):
         return _before(prompt, self._describe(lobby), (start,) if lobby.can_start else ())
 
     def start_match(self, lobby: Lobby) -> Reply[None]:
-        """Start the match for which a lobby is waiting."""
         return self._spawn("start", partial(self._role.link.start_match, lobby.match))
 
     @property

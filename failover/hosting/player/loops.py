@@ -82,7 +82,6 @@ class LoopJudge:
         self._closed_at = now
 
     def on_save(self, now: float) -> None:
-        """Record a save from any thread."""
         self._saved_at = now
 
     def on_crash(self, problem: str, save_ages_s: list[float], has_player: bool, now: float) -> None:

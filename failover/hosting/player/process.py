@@ -71,7 +71,6 @@ class ScriptProcess:
         self._answered = Signal()
 
     def send(self, message: messages.ToChild) -> None:
-        """Queue a message."""
         self.sent_count += messages.is_answered(message)
         self._unsent += messages.encode(message)
         if self._socket is not None:

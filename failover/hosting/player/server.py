@@ -174,7 +174,6 @@ class Server:
         self._update_players()
 
     def on_packet_untrusted(self, sender: MemberId, packet: Packet) -> None:
-        """Handle a player's packet."""
         if self.end is not None and (sender in self.end.tunnels or self._may_play(sender)):
             self.end.on_packet_untrusted(sender, packet)
 

@@ -289,7 +289,6 @@ class Supervisor(OwnServer):
 
     @property
     def _terminal_check(self) -> Callable[[], bool] | None:
-        """See `open_pipes`."""
         if self.setup.launch is None or not self.setup.launch.shares_terminal:
             return None
         return lambda: self.launched is not None and self.launched.is_running

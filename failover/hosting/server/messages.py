@@ -138,8 +138,6 @@ class Mistake(NamedTuple):
 
 
 class Misfit(NamedTuple):
-    """See `Check`."""
-
     reason: str
 
 
@@ -192,7 +190,6 @@ def is_answered(message: Message) -> bool:
 
 
 def encode(message: Message) -> bytes:
-    """Return a message with its length."""
     body = cbor2.dumps([type(message).__name__, *message])
     return len(body).to_bytes(4) + body
 

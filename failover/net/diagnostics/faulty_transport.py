@@ -105,7 +105,6 @@ class FaultyTransport:
 
     @property
     def local_addresses(self) -> Sequence[Address]:
-        """The local addresses of the wrapped transport."""
         return self._transport.local_addresses
 
     @property

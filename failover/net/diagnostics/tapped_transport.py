@@ -56,12 +56,10 @@ class TappedTransport:
         await self._transport.wait_readable()
 
     def close(self) -> None:
-        """Close the wrapped transport."""
         self._transport.close()
 
     @property
     def local_addresses(self) -> Sequence[Address]:
-        """The local addresses of the wrapped transport."""
         return self._transport.local_addresses
 
     @property

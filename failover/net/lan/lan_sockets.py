@@ -142,7 +142,6 @@ class UdpLanSockets:
         return None
 
     async def wait_readable(self) -> None:
-        """Wait until any of the sockets is readable."""
         async with trio.open_nursery() as nursery:
 
             @trio.lowlevel.enable_ki_protection  # makes trio raise KeyboardInterrupt in the main task instead

@@ -148,7 +148,6 @@ class Channels:
         return channel.created + self._context.timings.rekey_s + later
 
     def expire(self, now: float) -> None:
-        """Drop the channels that have expired."""
         timings = self._context.timings
         for channel in list(self.confirmed):
             if now >= self._ends_at(channel):
@@ -193,7 +192,6 @@ class Channels:
         return not self.confirmed and not self.provisional
 
     def close(self) -> None:
-        """Drop all channels."""
         for channel in list(self.confirmed):
             self._drop(channel)
         for channel in list(self.provisional):

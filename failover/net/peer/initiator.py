@@ -132,7 +132,6 @@ class HandshakeInitiator:
 
     @property
     def is_running(self) -> bool:
-        """Whether a handshake is in progress."""
         return self.deadline != INFINITE
 
     @property

@@ -628,7 +628,7 @@ class Paths:
                 self._probe(now, target)
 
     def _has_relay_failed(self, now: float) -> bool:
-        """Return whether this search has probed the relayed path in vain, so that it cannot wait for `puncher`."""
+        """Return whether this search has had no answer on the relayed path, and so cannot wait for `puncher`."""
         searched_at = self._probe_rounds[-1] - PROBE_ROUNDS_S[-1]
         waited_s = now - max(searched_at, self._suspect_at)
         return waited_s >= RELAY_PROBED_S + self._reply_timeout_s() and not self.puncher.is_running

@@ -107,7 +107,6 @@ class HandshakeResponder:
         self._keys = self._mac_keys(self._context.secrets)
 
     def set_retired_entry_keys(self, keys: Iterable[bytes]) -> None:
-        """See `Peers.set_retired_entry_keys`."""
         current = {each.entry_key for each in self._context.secrets}
         self._retired_keys = self._mac_keys(entry_key_only(key) for key in keys if key not in current)
 

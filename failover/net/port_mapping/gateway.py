@@ -107,7 +107,6 @@ class Gateway:
         return udp
 
     async def open_tcp(self, port: int) -> trio.abc.Stream:
-        """Connect to a TCP port of the gateway."""
         return await trio.open_tcp_stream(self.ip, port, local_address=self.local_ip)
 
     def _unreachable(self, error: Exception) -> NoResponse:

@@ -63,11 +63,9 @@ class PcpClient:
         self._may_be_mapped = False
 
     async def discover(self) -> None:
-        """See `MappingClient.discover`."""
         await _ask(self._gateway, self._header(_PCP_ANNOUNCE, 0), parse_pcp_announce_untrusted)
 
     async def map(self, lease_s: int) -> Mapping:
-        """See `MappingClient.map`."""
         was_mapped, self._may_be_mapped = self._may_be_mapped, True
         reply = await self._request(lease_s, self._external_port)
         if reply.result:
@@ -78,7 +76,6 @@ class PcpClient:
         return mapping
 
     async def unmap(self) -> None:
-        """See `MappingClient.unmap`."""
         if self._may_be_mapped:
             await self._request(0, 0)
             self._may_be_mapped = False
@@ -103,11 +100,9 @@ class NatPmpClient:
         self._may_be_mapped = False
 
     async def discover(self) -> None:
-        """See `MappingClient.discover`."""
         await self._ask_address()
 
     async def map(self, lease_s: int) -> Mapping:
-        """See `MappingClient.map`."""
         address = await self._ask_address()
         _check(address, "NAT-PMP", _PMP_NETWORK_FAILURE)
         ip = require_public(address.ip)
@@ -119,7 +114,6 @@ class NatPmpClient:
         return mapping
 
     async def unmap(self) -> None:
-        """See `MappingClient.unmap`."""
         if self._may_be_mapped:
             await self._request(0, 0)
             self._may_be_mapped = False

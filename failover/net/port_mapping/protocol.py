@@ -61,7 +61,6 @@ class NoPublicAddress(MappingFailed):
 
     @property
     def player_text(self) -> str:
-        """See `MappingFailed`."""
         if self.external_ip is None:
             cause = "it is offline, or behind a second router or carrier-grade NAT"
         elif IPv4Address(self.external_ip) in CARRIER_GRADE_NAT:

@@ -83,7 +83,6 @@ class UpnpClient:
         """The service that may hold a mapping of `_external_port`."""
 
     async def discover(self) -> None:
-        """See `MappingClient.discover`."""
         ip = self._gateway.ip
         search = (
             f'M-SEARCH * HTTP/1.1\r\nHOST: {SSDP_GROUP}\r\nMAN: "ssdp:discover"\r\nMX: 1\r\n'
@@ -102,7 +101,6 @@ class UpnpClient:
             raise _invalid_reply(error) from None
 
     async def map(self, lease_s: int) -> Mapping:
-        """See `MappingClient.map`."""
         service, ip = await self._connected_service()
         for _ in range(PORT_ATTEMPTS_MAX):
             if await self._add(service, lease_s):
@@ -116,7 +114,6 @@ class UpnpClient:
         raise ActionRefused(_CONFLICT)
 
     async def unmap(self) -> None:
-        """See `MappingClient.unmap`."""
         # The lease may have expired while this computer slept, and another computer may have the port now. Many
         # routers would let this client delete that computer's mapping.
         if (service := self._mapped_on) is not None and await self._is_own(service, if_unknown=True):

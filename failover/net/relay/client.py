@@ -44,8 +44,6 @@ _OTHER_REFUSAL = ("refused", "refused this computer; ask its operator")
 
 @mutable
 class _Registration:
-    """A registration in progress."""
-
     nonce: bytes
     began_at: float
     retry_at: float

@@ -43,8 +43,6 @@ _FORWARD = int(Operation.FORWARD)
 
 @mutable
 class _Client:
-    """A registered client."""
-
     session: Session
     address: Address
     mailbox: bytes

@@ -17,8 +17,6 @@ ASKS_PER_S = 100.0
 
 @mutable
 class Slot:
-    """One claimed slot."""
-
     token: bytes
     asks: TokenBucket
     claimants: list[bytes]

@@ -74,7 +74,6 @@ class BootstrapChannel:
         self._warned: set[object] = set()
 
     def send(self, message: object, address: Address) -> None:
-        """Send a bootstrap message to one address."""
         self._transport.send(self._cipher.encrypt(message, self.surroundings.entropy(NONCE_SIZE)), address)
 
     def send_to_all(self, message: object) -> None:

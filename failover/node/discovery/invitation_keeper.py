@@ -104,7 +104,6 @@ class InvitationKeeper:
                 return ""
 
     def keep(self, is_open: bool, listed: str, is_hidden: bool) -> None:
-        """See `Member.keep_invitation`."""
         title = short_codes.sanitize_title(listed) if listed else ""
         if (is_open, title, is_hidden) != (self._is_open, self._title, self._is_hidden):
             self._context.lifecycle.notify_status()

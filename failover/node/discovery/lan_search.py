@@ -87,7 +87,6 @@ class LanSearch:
         return tuple(each.entry_key for each in self._engine.with_peers(lambda peers, _: peers.secrets))
 
     def addresses_of(self, member: MemberId) -> tuple[Address, ...]:
-        """Return the addresses that a member has announced on the LAN."""
         return self._announcements.addresses_of(member)
 
     async def run(self) -> NoReturn:

@@ -123,7 +123,6 @@ class HostChanges:
         return QuorumLost(len(voters) - len(missing), len(voters), names)
 
     def on_stop_host(self, reason: StopReason) -> None:
-        """Record that this member has stopped hosting."""
         self._own_end = reason
 
     def on_new_term_applied(self, cluster_info: ClusterInfo, term: Term) -> None:

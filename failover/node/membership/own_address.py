@@ -111,7 +111,6 @@ class OwnAddress:
 
     @property
     def mapping_failure(self) -> MappingFailed | None:
-        """See `PortMapper.failure`."""
         return self._mapper.failure if self._mapper is not None else None
 
     async def wait_for_port_mapping(self) -> None:

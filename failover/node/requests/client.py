@@ -176,7 +176,6 @@ class RequestClient:
                 self._ask(pending)
 
     def on_answer(self, sender: MemberId, answer: Answer) -> None:
-        """Handle a host's answer to one of this member's requests."""
         pending = self._pending.get(answer.number)
         if pending is None or answer.session != self._session or sender not in pending.asked:
             return

@@ -217,7 +217,6 @@ class HostSession:
         return max(time_us, self._replica.time_us)
 
     def discard_time(self, now: float) -> None:
-        """See `Host.discard_time`."""
         self._began_at = now - (self._latest_us + 1 - self._began_us) / 1_000_000  # 1 µs covers the rounding
 
     def advance_time(self, time_us: int, now: float) -> None:
@@ -226,7 +225,6 @@ class HostSession:
         self._latest_us = max(time_us, self._latest_us)
 
     def hold_time(self, is_held: bool, now: float) -> None:
-        """See `Host.hold_time`."""
         if self._is_time_held and not is_held:
             self.discard_time(now)
         self._is_time_held = is_held

@@ -107,11 +107,9 @@ class ThreadWriter:
         self._thread.start()
 
     def write(self, write: Write) -> None:
-        """Queue a write for the thread."""
         self._queue.put(write)
 
     def run(self, job: Job, done: Done) -> None:
-        """Queue a job for the thread."""
         self._queue.put((job, done))
 
     async def close(self) -> None:

@@ -53,7 +53,6 @@ class DiskTimeout:
         self._backed_off_at = -math.inf
 
     def seconds(self, now: float) -> float:
-        """Return the current timeout."""
         return self._first_s if now > self._backed_off_at + DISK_TIMEOUT_RESET_S else self._seconds
 
     def back_off(self, now: float) -> None:

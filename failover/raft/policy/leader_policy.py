@@ -370,7 +370,6 @@ class LeaderPolicy:
     # --- stalled commits ---
 
     def restart_commit_timeout(self, now: float) -> None:
-        """See `Core.restart_commit_timeout`."""
         self._committed_at = now
 
     def check_stalled(self, commit_index: LogIndex, now: float) -> bool:

@@ -105,7 +105,6 @@ class GatewayOptions:
 
 
 def join_address(host: str, port: int) -> str:
-    """Return "HOST:PORT" as in a URL."""
     if ":" in host:
         return f"[{host}]:{port}"
     return f"{host}:{port}"

@@ -65,7 +65,6 @@ class Backlog:
         return self._pending[0].log_index
 
     def add(self, log_index: int, size: int, now: float) -> None:
-        """Record a proposal."""
         self._pending.append(_Change(log_index, size, now, position=len(self._pending) + 1))
         self._size += size
         self._sizes.append(size)

@@ -24,7 +24,6 @@ CLAIM_S = 300.0
 
 
 def encode_report(guest_ids: Iterable[bytes]) -> bytes:
-    """Return the message with which a member reports guests."""
     return b",".join(guest_ids)
 
 

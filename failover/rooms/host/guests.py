@@ -96,7 +96,6 @@ def find_namesake(room: RoomState, name: str) -> Player | None:
 
 
 def remove(draft: Draft, guest: Player) -> None:
-    """Remove a guest for good."""
     seating.remove(draft, guest)
     seating.fill_seats(draft)
     seating.try_to_start(draft)

@@ -29,7 +29,6 @@ class Computer:
 
 
 def list_computers(link: Link) -> tuple[Computer, ...]:
-    """See `Room.computers`."""
     member = link.member
     scores = MemberInternals(member).log_status().fitness if member else {}
     pings_ms = MemberInternals(member).pings_ms() if member else {}
@@ -53,7 +52,6 @@ def list_computers(link: Link) -> tuple[Computer, ...]:
 
 
 def next_host_name(link: Link) -> str:
-    """See `Room.next_host_name`."""
     member = link.member
     host = link.connectivity.host
     if member is None or host is None:

@@ -98,7 +98,6 @@ class Connectivity:
 
     @property
     def is_resolving_code(self) -> bool:
-        """See `TypedGame.is_resolving`."""
         return self._search.typed_game.is_resolving
 
     @property
@@ -107,7 +106,6 @@ class Connectivity:
         return self._has_chosen_rejoin
 
     def set_ending(self, ending: str) -> None:
-        """Replace `ending`."""
         if ending != self.ending:
             self.ending = ending
             if self._internals is not None:
@@ -148,7 +146,6 @@ class Connectivity:
             self._outages = member.watch_outages(continue_after_s=self._continue_after_s)
 
     def on_event(self, event: failover.Event) -> None:
-        """Handle one of the member's events."""
         status = self.status.after(event)
         if isinstance(event, failover.QuorumLost):
             status = status.with_outage(self._outage())

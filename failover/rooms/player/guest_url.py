@@ -21,7 +21,6 @@ class GuestUrl:
 
     @property
     def text(self) -> str:
-        """See `Room.url`."""
         origin = self._origin
         if not origin or not self._code or self._notifier.is_closed:
             return ""

@@ -23,7 +23,6 @@ OUTCOME_S = 4.0
 
 
 async def hand_over(link: Link, target: str | Player | Computer, member: Member[RoomView]) -> None:
-    """See `Room.hand_over`."""
     epoch = member.epoch
     if epoch is None:
         raise InvalidMove("Only the host can choose another host.")

@@ -58,7 +58,6 @@ class RoomInvitation:
 
     @property
     def reach_text(self) -> str:
-        """See `OverlayState.reach_text`."""
         route = self._route
         if route == "unknown":
             return ""
@@ -76,12 +75,10 @@ class RoomInvitation:
 
     @property
     def needs_ticket(self) -> bool:
-        """See `OverlayState.needs_ticket`."""
         return self._route in TICKET_HINTS
 
     @property
     def code_or_ticket(self) -> str:
-        """See `Room.code`."""
         return self.code or self.ticket or self.saved_code
 
     async def keep_open(self, member: Member[RoomView], listed: bool) -> NoReturn:

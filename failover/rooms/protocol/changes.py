@@ -56,7 +56,6 @@ class RoomConverter:
         self._loaded = b"", RoomState()
 
     def dump(self, room: RoomState) -> Any:
-        """See `Converter.dump`."""
         if not room.differs_only_in_world(self._dumped[0]):
             self._dumped = room, ROOM.dump(room)
         return self._dumped[1] | {name: getattr(room, name) for name in WORLD_FIELDS}

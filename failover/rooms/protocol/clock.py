@@ -15,7 +15,6 @@ class GameClock:
 
     @property
     def is_stopped(self) -> bool:
-        """Whether the rules have stopped the clock."""
         return self.stopped_at is not None
 
     def read(self, cluster_time: float) -> float:

@@ -260,7 +260,6 @@ _PEOPLE = Converter(tuple[Presence, ...], "members")
 
 
 def encode_command(command: Command) -> bytes:
-    """Return the bytes of a command."""
     return encode(_to_plain(command))
 
 
@@ -273,7 +272,6 @@ def parse_command_untrusted(data: bytes) -> Command:
 
 
 def is_guest_move(command: Command) -> bool:
-    """Return whether a command is a guest's move."""
     return isinstance(command, GuestCall) and isinstance(command.command, Move)
 
 

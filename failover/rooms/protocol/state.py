@@ -210,11 +210,9 @@ class RoomState:
 
     @property
     def is_gathering(self) -> bool:
-        """See `ScriptState.is_gathering`."""
         return self.script is not None and self.script.is_gathering
 
     def is_undecided(self, player_id: bytes) -> bool:
-        """See `ScriptState.undecided`."""
         return self.script is not None and player_id in self.script.undecided
 
     @property
@@ -248,7 +246,6 @@ class RoomState:
         return next((each for each in everyone if each.id == player_id and not each.has_left), None)
 
     def player_id_of(self, member: bytes) -> str:
-        """Return a member's `Hosting.player_id`."""
         return fingerprint(MemberId(self.first_ids.get(member, member)))
 
     def find_guest(self, token_hash: bytes) -> Player | None:
@@ -268,7 +265,6 @@ class RoomState:
         return any(each.id != me and not each.is_guest for each in self.people)
 
     def is_away(self, player: Player) -> bool:
-        """See `GameContext.is_away`."""
         return not player.is_connected and player.id in self.away
 
     def seated(self, players: Iterable[Player], spectators: Iterable[Player]) -> RoomState:

@@ -58,7 +58,6 @@ class CallContext:
 
     @cached_property
     def time(self) -> float:
-        """See `GameContext.time`."""
         return self._time
 
     @property
@@ -68,7 +67,6 @@ class CallContext:
 
     @cached_property
     def live(self) -> Mapping[int, Any]:
-        """See `GameContext.live`."""
         return self._schema.decode_live(self.players, self._encoded_live)
 
     def inputs(self) -> tuple[int, ...]:
@@ -83,15 +81,12 @@ class CallContext:
 
     @property
     def is_clock_stopped(self) -> bool:
-        """See `GameContext.is_clock_stopped`."""
         return self._room.clock.is_stopped
 
     def is_away(self, player: Player, /) -> bool:
-        """See `GameContext.is_away`."""
         return self._room.is_away(player)
 
     def stop_clock(self) -> None:
-        """See `GameContext.stop_clock`."""
         self._require_match("stop_clock")
         if self._room.is_legacy:  # the move was rejected when it was made
             raise UsageError("ctx.stop_clock had no effect in a room that failover 0.2.0 created")
@@ -99,18 +94,15 @@ class CallContext:
             self._room = replace(self._room, clock=self._room.clock.stopped(self.time))
 
     def start_clock(self) -> None:
-        """See `GameContext.start_clock`."""
         self._room = replace(self._room, clock=self._room.clock.started())
 
     @property
     def player(self) -> Player:
-        """See `GameContext.player`."""
         if self._player is None:
             raise UsageError("ctx.player exists only in moves and on_... hooks; use ctx.players[seat] here")
         return self._player
 
     def start_timer(self, method: Callable[..., None], seconds: float, /, *args: object, **kwargs: object) -> None:
-        """See `GameContext.start_timer`."""
         self._require_match("start_timer")
         if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
             raise UsageError(f"a timer's duration must be a number of seconds, 0 or more, got {seconds!r}")
@@ -123,16 +115,13 @@ class CallContext:
             self._room = replace(self._room, timers=tuple(timers))
 
     def cancel_timer(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> None:
-        """See `GameContext.cancel_timer`."""
         self._room = replace(self._room, timers=self._identify(method, args, kwargs)[2])
 
     def time_left(self, method: Callable[..., None], /, *args: object, **kwargs: object) -> float | None:
-        """See `GameContext.time_left`."""
         name, arguments, _ = self._identify(method, args, kwargs)
         return self._room.time_left(name, arguments, self.time)
 
     def emit(self, value: object, to: int | Player | Iterable[int | Player] | None = None) -> None:
-        """See `GameContext.emit`."""
         data = self._schema.event.encode(value)
         size = len(data) + sum(len(each.value) for each in self._events)
         if len(self._events) >= EMITS_MAX or size > PAYLOAD_MAX:
@@ -147,12 +136,10 @@ class CallContext:
         self._events.append(Emitted(self._room.event_count + len(self._events) + 1, self._stage, recipients, data))
 
     def reset_ready(self) -> None:
-        """See `GameContext.reset_ready`."""
         groups = self._room.players, self._room.spectators
         self._room = self._room.seated(*([replace(each, is_ready=False) for each in group] for group in groups))
 
     def end(self, result: object = None) -> None:
-        """See `GameContext.end`."""
         self._require_match("end")
         plain = RESULT.dump(result, size_max=None if self._room.is_legacy else STATE_MAX)
         if (size := len(encode(plain))) > STATE_MAX:

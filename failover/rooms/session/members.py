@@ -54,7 +54,6 @@ async def open_room_member(
 
 
 async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[RoomView]) -> None:
-    """Host a room."""
     runtime = options.runtime
     warn = partial(runtime.log_problem, logging.WARNING)
     log = LoopLog(options.schema, runtime.on_bug, warn, link.call_counts)

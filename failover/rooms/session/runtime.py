@@ -54,7 +54,6 @@ class Runtime:
         return server.GatewayServer(schema, surroundings, GatewayOptions.parse(options), self.print_line)
 
     async def run_in_thread(self, function: Callable[[], object]) -> object:
-        """See `RoomHost.run_in_thread`."""
         return await trio.to_thread.run_sync(function, abandon_on_cancel=True)
 
     def log_problem(self, level: int, message: str, error: BaseException | None = None) -> None:

@@ -17,7 +17,6 @@ class Bases:
         """The states by key, oldest first."""
 
     def add(self, key: int, state: bytes) -> None:
-        """Keep a state."""
         states = self.states
         if key not in states:
             states[key] = state

@@ -56,7 +56,6 @@ class Fragment(NamedTuple):
         return self.position >= self.total - 1
 
     def encode(self) -> bytes:
-        """Return the message."""
         return _FRAGMENT.pack(*self[:-1]) + self.data
 
 

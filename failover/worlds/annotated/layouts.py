@@ -88,13 +88,11 @@ class Layout:
 
     @cached_property
     def needs_annotation(self) -> bool:
-        """See `Shape.needs_annotation`."""
         parts = [each for each in self.parts if each.kind != "typeddict"]
         return any(each.name not in _BUILTINS or any(map(_is_enum_member, each.details)) for each in parts)
 
 
 def layout_of(root: Shape) -> Layout:
-    """Return the layout of a shape."""
     layouts = {}
     for shape in root.walk():
         details = () if shape.kind == "union" else tuple(sorted(map(_describe, shape.details)))

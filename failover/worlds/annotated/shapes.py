@@ -101,7 +101,6 @@ class Shape:
 
     @property
     def fields(self) -> dict[str, Shape]:
-        """The shape of each field."""
         return dict(zip(self.names, self.items, strict=True))
 
     @property

@@ -112,7 +112,6 @@ class Catalog:
         return self._names[id(constant)]
 
     def name_of(self, constant: object) -> str:
-        """Return the name of a constant, for a message."""
         return self._names[id(constant)].replace(":", ".").removeprefix(".")
 
     def find_untrusted(self, name: str) -> Any:

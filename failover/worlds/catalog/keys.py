@@ -40,7 +40,6 @@ class KeyTypes:
         self._records = {cls: fields for cls, kind in kinds.items() if (fields := _record_fields(kind))}
 
     def are_simple(self, keys: Sequence[Any]) -> bool:
-        """Return whether all these keys are simple."""
         others = set(map(type, keys)) - self.scalars
         if not others:
             return True

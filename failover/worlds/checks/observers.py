@@ -211,7 +211,6 @@ class SampledChecks(_WorldChecks):
         self._refresh_globals()  # the first copy is the slowest, so make it before the game runs
 
     def compare_with(self, peers: Peers) -> None:
-        """See `Differences`."""
         with _ignoring_errors(), VARIABLE_LOCK.held():
             codec = self._codec
             self._differences = Differences(codec.catalog, codec.variables, peers, codec.model.name)

@@ -84,7 +84,6 @@ class Fingerprinter:
         """Keeps the ids in `_known` unique."""
 
     def fingerprint(self, constant: object) -> Fingerprint:
-        """Return the fingerprint of a constant's current contents."""
         traits = self._traits_of(constant, _DEPTH)
         class_name = _hash(type(constant).__name__)
         labels = [each.data[:_TRAIT_SIZE] for each in traits if each.is_label]

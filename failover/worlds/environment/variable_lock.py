@@ -15,8 +15,6 @@ Wake = Callable[[], None]
 
 
 class VariableLock:
-    """A reentrant lock."""
-
     def __init__(self) -> None:
         self._lock = threading.RLock()
         self._owner: int | None = None

@@ -24,8 +24,6 @@ def prefix_of(owner: type | ModuleType) -> str:
 
 
 class StoredVariables:
-    """The stored variables of one game."""
-
     def __init__(self, catalog: Catalog) -> None:
         self._places: dict[str, tuple[Any, str]] = {}
         """The owner and the name of each variable, by its stored name."""

@@ -15,8 +15,6 @@ from failover.worlds.graph.budget import Budget
 
 
 class Marked(NamedTuple):
-    """The value of one marked attribute."""
-
     owner: Any
     entry: Static
     value: Any

@@ -179,7 +179,6 @@ class GenerationMeetings:
             self._loop.with_peers(lambda peers, now: peers.send_to_joiner(sender, message, now))
 
     def on_ended(self, sender: MemberId, generation: Generation) -> None:
-        """Record a peer's `GenerationEnded`."""
         if self.ended_generations.get(sender) != generation:
             self.ended_generations[sender] = generation
             self._context.lifecycle.notify_status()

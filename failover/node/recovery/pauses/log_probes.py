@@ -63,7 +63,6 @@ class LogProbes:
         self._results.clear()
 
     def on_response(self, sender: MemberId, response: PreVoteResponse) -> None:
-        """Handle the response to a probe."""
         term = self._term
         if response.retry_after_s:
             self._record(sender, PeerLog.UNKNOWN)

@@ -76,7 +76,6 @@ class Laptop(Computer):
         return self._saved is not None
 
     def on_opened(self, path: Path, node: Components) -> None:
-        """Record that a member has opened."""
         self._check_deletion(is_replaced=self._saved is not None and self._saved[0] != path)
         self._saved = path, node
         self.has_opened = True
@@ -84,7 +83,6 @@ class Laptop(Computer):
         self._opened_as = node.context.me
 
     def ended(self, error: BaseException | None) -> None:
-        """See `Computer.ended`."""
         self._check_deletion()
         if isinstance(error, NotAdmitted) and not self.has_saved_room:
             self.is_gone = True  # the room can fill up while a failed join is being repeated
@@ -108,7 +106,6 @@ class Laptop(Computer):
         self.is_gone = True
 
     def new_process(self) -> RoomProcess:
-        """See `Computer.new_process`."""
         return RoomProcess(self)
 
     def use_disk(self, path: Path) -> None:
@@ -209,7 +206,6 @@ class RoomProcess(MemberProcess, Runtime):
     has_files = False
 
     def storage_at(self, path: Path) -> Storage:
-        """See `Runtime.storage_at`."""
         return self.mount_storage(path)
 
     def mount_storage(self, path: Path) -> Storage:

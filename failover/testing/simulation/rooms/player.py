@@ -30,7 +30,6 @@ class TracedRoom(Room[Any]):
         self._party = party
 
     def send(self, method: Any, /, *args: Any, **kwargs: Any) -> Any:
-        """See `Room.send`."""
         reply = super().send(method, *args, **kwargs)
         arguments = [reprlib.repr(each) for each in args]
         arguments += [f"{name}={reprlib.repr(each)}" for name, each in kwargs.items()]
@@ -38,7 +37,6 @@ class TracedRoom(Room[Any]):
         return reply
 
     def continue_alone(self) -> Reply[None]:
-        """See `Room.continue_alone`."""
         self._trace("calls continue_alone()")
         return super().continue_alone()
 
