@@ -207,6 +207,8 @@ class RoomState:
     """The players who were seated before a latecomer took a vacated seat, ranked for ownership."""
     script: ScriptState | None = None
     """None unless the game has a server script, and has had a host with a newer library than 0.7.0."""
+    additions: dict[str, int] = field(default_factory=dict)
+    """How often each field has been added to the types under this version. It then starts from its default."""
 
     @property
     def is_gathering(self) -> bool:

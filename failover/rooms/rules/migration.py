@@ -4,6 +4,7 @@ Only the host rewrites the state, and it always starts with `migrated`. So that 
 outdated copy of the game from dropping values. The other checks tell its player sooner.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
@@ -120,7 +121,8 @@ def migrated(
     is_extended = not is_older and (room.is_extended or (follows_older_library and bool(added)))
     updated = calls.converted()
     updated = replace(updated, version=game.version, shape=schema.codec.shape, revision=room.revision + 1)
-    updated = replace(updated, is_extended=is_extended)
+    additions = {} if is_older else dict(Counter(room.additions) + Counter(added))
+    updated = replace(updated, is_extended=is_extended, additions=additions)
     dropped: list[str] = []
     for part in parts:
         try:
@@ -172,9 +174,10 @@ def _added_to_lobby(schema: Schema, room: RoomState) -> list[str]:
 def dropped_by_host(schema: Schema, before: RoomState, after: RoomState) -> list[str]:
     """Return the fields that a change has dropped, although this program has them and the version is the same.
 
-    The host then has failover 0.7.0, or has taken an older copy of the game for an edit.
+    The host then has failover 0.7.0, or has taken an older copy of the game for an edit. If `after` is from a
+    snapshot, a later host may have added the field again.
     """
-    if before.types == after.types or before.version != after.version:
+    if (before.types, before.additions) == (after.types, after.additions) or before.version != after.version:
         return []
     parts = []
     if before.match == after.match:
@@ -187,7 +190,11 @@ def dropped_by_host(schema: Schema, before: RoomState, after: RoomState) -> list
             key = encode(path.rpartition(".")[2])
             if key in old and key not in new:
                 dropped.append(path)
-    return dropped
+        unknown = added_fields(recorded_layout(before, name), layout)
+        for path in Counter(after.additions) - Counter(before.additions):
+            if path not in unknown and encode(path.rpartition(".")[2]) in old:
+                dropped.append(path)
+    return list(dict.fromkeys(dropped))
 
 
 def state_digest(room: RoomState) -> str:

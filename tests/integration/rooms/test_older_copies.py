@@ -290,6 +290,18 @@ async def test_a_player_who_returns_to_a_game_that_has_lost_a_field_keeps_the_ea
     await assert_both_games_are_kept(party, current, ada)
 
 
+async def test_a_drop_is_noticed_in_a_snapshot_that_has_the_field_again(party, copy):
+    current = copy()
+    ada, ben = await drop_gold_without_ada(party, current, copy(NO_GOLD), settings=NO_LOG)
+    await ben.close()
+    ben = await resume(party, current, ben, "Ben", settings=NO_LOG)
+    await ben.room.send(current.run, "world.turn += 1")
+    await trio.sleep(2)
+    await return_and_be_refused(party, current, ada)
+    await ben.close()
+    assert [each.name for each in saved_rooms(current, given_up=True)].count("Ada") == 1
+
+
 @pytest.mark.parametrize("before", [None, NO_LOG], ids=["log", "snapshot"])
 @pytest.mark.parametrize("after", [None, NO_LOG], ids=["then log", "then snapshot"])
 async def test_the_earlier_game_survives_a_crash_before_it_is_archived(party, copy, monkeypatch, before, after):

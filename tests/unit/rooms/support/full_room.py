@@ -27,4 +27,5 @@ def with_later_fields(room):
         first_ids={b"Ada": b"first"},
         seniors=(b"Ada",),
         script=ScriptState(b"options", is_gathering=True, result="Ada wins.", undecided=(b"Ada",)),
+        additions={"World.gold": 1},
     )
