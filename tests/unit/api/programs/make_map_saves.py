@@ -18,6 +18,8 @@ from tests.support.waiting import DEADLINE_S, wait_for
 from tests.unit.api.programs.make_guest_rooms import copy_save, copy_saved_room, write_both
 from tests.unit.api.programs.mine import DIGS, HOSTED_ID, HOSTED_TYPES, Mine, Mining, Tile
 
+OPTIONS = {"depth": 3}
+
 
 def write_room(folder: Path, timing: failover.Timing) -> None:
     os.environ["FAILOVER_ROOMS"] = tempfile.mkdtemp()
@@ -67,8 +69,31 @@ def write_script_game(folder: Path, timing: failover.Timing, *, ends: bool = Fal
     copy_save(saved, folder)
 
 
+def choose(hosting: Hosting, name: str) -> None:
+    def find_choice():
+        hosting.poll()
+        prompt = hosting.prompt
+        return prompt and prompt.find(name)
+
+    wait_for(find_choice, f"the choice {name}").choose().result()
+
+
+def write_finished_match(folder: Path, timing: failover.Timing, *, plays_again: bool = False) -> None:
+    """Save a script's game at the result of its first match, or in the lobby of its second."""
+    os.environ["FAILOVER_ROOMS"] = tempfile.mkdtemp()
+    with open_script_game(settings=failover.Settings(timing=timing), server_options=OPTIONS) as hosting:
+        for _ in range(DIGS):
+            dig_through(hosting)
+        dig_through(hosting, then="rematch")
+        choose(hosting, "again" if plays_again else "quit")
+    (saved,) = saved_games(HOSTED_ID)
+    copy_save(saved, folder)
+
+
 if __name__ == "__main__":
     write_both(Path(sys.argv[1], "room"), write_room)
     write_both(Path(sys.argv[1], "hosted"), write_hosted_game)
     write_both(Path(sys.argv[1], "script"), write_script_game)
     write_both(Path(sys.argv[1], "ended"), partial(write_script_game, ends=True))
+    write_both(Path(sys.argv[1], "result"), write_finished_match)
+    write_both(Path(sys.argv[1], "lobby"), partial(write_finished_match, plays_again=True))

@@ -15,7 +15,7 @@ if __name__ == "__main__":
             request = connection.recv(10)
             mine.dig()
             host.save(mine).result()
-            if request == b"end\n":
-                host.end(ENDING).result()
+            if request in (b"end\n", b"rematch\n"):
+                host.end(ENDING, rematch=request == b"rematch\n").result()
             tunnel = [each.number for each in mine.tiles if each.terrain is TUNNEL]
-            connection.sendall(json.dumps(tunnel).encode())
+            connection.sendall(json.dumps(host.options if request == b"options\n" else tunnel).encode())
