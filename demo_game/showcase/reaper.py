@@ -41,7 +41,7 @@ def reap_players() -> None:
     if not folder.name.startswith(FOLDER_PREFIX):  # the showcase died before it could write the folder
         return
     for process in psutil.process_iter():
-        with suppress(psutil.Error, OSError):  # the process has exited, or cannot be inspected
+        with suppress(psutil.Error, OSError, SystemError):  # the process has exited, or cannot be inspected
             arguments = pairwise(process.cmdline())
             if any(option == "--data" and Path(value).parent == folder for option, value in arguments):
                 process.kill()

@@ -21,6 +21,8 @@ VARIABLE = "_FAILOVER_CLIENT"
 CLIENT_START_S = 10.0
 """A process that has started this long after the script's process is not the client, but has reused its ID."""
 _numbers = itertools.count()
+UNREADABLE = (OSError, SystemError, psutil.Error)
+"""On macOS, psutil 7.2 raises SystemError for some processes (https://github.com/giampaolo/psutil/pull/2854)."""
 
 
 class Family:
@@ -40,7 +42,7 @@ class Family:
         return len(self._known)
 
     def _has_mark(self, process: psutil.Process) -> bool:
-        with suppress(OSError, psutil.Error):  # a zombie has no environment
+        with suppress(*UNREADABLE):  # a zombie has no environment
             return process.environ().get(VARIABLE) == self.mark[VARIABLE]
         return False
 
@@ -67,7 +69,7 @@ if sys.platform != "win32":
     def _find(mark: str, session: int, known: set[psutil.Process]) -> set[psutil.Process]:
         found = set()
         for process in psutil.process_iter():
-            with suppress(OSError, psutil.Error):
+            with suppress(*UNREADABLE):
                 if os.getsid(process.pid) != session:
                     continue
                 if process in known or process.parent() in known or process.environ().get(VARIABLE) == mark:

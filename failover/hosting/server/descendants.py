@@ -35,7 +35,7 @@ def find_parent_setting() -> str:
     """Return the `Setting` of the server from which this process descends, or "" if there is none."""
     if setting := os.environ.get(messages.DESCENDANT_VARIABLE):
         return setting
-    with suppress(OSError, psutil.Error):  # the script may have replaced this process's environment
+    with suppress(OSError, SystemError, psutil.Error):  # the script may have replaced this process's environment
         for parent in psutil.Process().parents():
             environment = parent.environ()  # Linux returns the one with which the process was started
             if setting := environment.get(messages.DESCENDANT_VARIABLE) or environment.get(messages.VARIABLE):
