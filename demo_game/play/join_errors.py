@@ -21,7 +21,8 @@ def explain_unreachable(error: failover.Unreachable, controls: Controls) -> str:
         case "no_relay":
             return f"{error.player_text} Or set the host's relay {controls.relay}."
         case "private_address" | "behind_nat" if "port mapping" in error.player_text:
-            return f"{error.player_text} For port mapping, the host must {controls.map_port}."
+            advice = f"For port mapping, the host must {controls.map_port}. If that fails, let a friend host."
+            return f"{error.player_text} {advice}"
         case "code_not_found":
             return f"{error.player_text} A code stops working when its game starts."
         case _:

@@ -54,8 +54,11 @@ def relay_problem(relay: failover.RelayStatus) -> tuple[str, str]:
     return _RELAY_PROBLEMS.get(relay.cause, (relay.problem, ""))
 
 
-def code_reach(relay: failover.RelayStatus | None, controls: Controls, *, maps_port: bool = False) -> str:
+def code_reach(status: failover.Status, controls: Controls, *, maps_port: bool = False) -> str:
     """Describe where the short code works."""
+    relay = status.relay
+    if relay is None and status.mapping_problem and status.host == status.member:  # others can reach the host
+        return status.mapping_problem
     if relay is None and maps_port:
         return "Works on this network only. Friends in other homes can try the ticket."
     if relay is None:

@@ -58,10 +58,10 @@ def invitation_with(ticket: str) -> str:
     return f"To join, your friends run  demo-game join  and paste this ticket:  {ticket}"
 
 
-def code_lines(code: str, relay: failover.RelayStatus | None, *, maps_port: bool) -> tuple[str, str]:
+def code_lines(code: str, status: failover.Status, *, maps_port: bool) -> tuple[str, str]:
     """Return a line with the short code, and a line that explains where the code works."""
-    where = "anywhere" if relay is not None and relay.is_connected else "on this network"
-    reach = code_reach(relay, IN_TERMINAL, maps_port=maps_port)
+    where = "anywhere" if status.relay is not None and status.relay.is_connected else "on this network"
+    reach = code_reach(status, IN_TERMINAL, maps_port=maps_port)
     return f"Players {where} can join with the code:  {code}", f"  {reach}"
 
 
@@ -223,7 +223,7 @@ def _status_lines(client: Client) -> list[str]:
     if ticket and is_lobby:
         lines.append(invitation_with(ticket))
     if client.code and client.status is not None:
-        lines += code_lines(client.code, client.status.relay, maps_port=client.config.map_port)
+        lines += code_lines(client.code, client.status, maps_port=client.config.map_port)
     elif client.code_error:
         lines.append(f"  Could not create a code. {client.code_error}")
     if client.was_kicked and is_lobby:

@@ -82,7 +82,7 @@ def play_headless(config: SessionConfig, output: Callable[[str], None]) -> None:
         if ticket and client.code not in ("", code) and client.status is not None:
             code = client.code
             output(f"Short code: {code}")
-            output(code_reach(client.status.relay, IN_TERMINAL, maps_port=config.map_port))
+            output(code_reach(client.status, IN_TERMINAL, maps_port=config.map_port))
         return True
 
     run_client(config, print_invitation, output)

@@ -158,6 +158,8 @@ class Status:
     This is True if `failures_survived` is at least 1. With `Settings.survivor_continues`, it is also True on each
     of two voters that have a watchdog, and whose path is direct or uses the relay server.
     """
+    mapping_problem: str = ""
+    """Why the router has opened no port for `port_mapping`, in a player's words, or "" unless that has failed."""
 
     @property
     def storage_error(self) -> str:
@@ -172,6 +174,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
     """
     view, core = components.engine.with_core(lambda core, now: (core.view(), core.status(now)))
     cluster_info = components.replica.cluster_info
+    mapping_failure = components.own_address.mapping_failure
     return Status(
         member=components.context.me,
         name=components.startup.info.name,
@@ -201,6 +204,7 @@ def status_of(components: Components, epoch: Epoch | None) -> Status:
         inactive=components.context.inactive_members(),
         relay=components.relay.status(),
         other_cluster=components.other_cluster,
+        mapping_problem=mapping_failure.player_text if mapping_failure else "",
     )
 
 

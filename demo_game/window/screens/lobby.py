@@ -196,7 +196,7 @@ class Lobby(Screen):
         if status is not None:
             colour = QUIET if status.relay is None else GREEN if status.relay.is_connected else AMBER
             note = Box(box.x, chip.bottom + 4, box.width, box.bottom - chip.bottom - 4)
-            reach = code_reach(status.relay, IN_WINDOW, maps_port=client.config.map_port)
+            reach = code_reach(status, IN_WINDOW, maps_port=client.config.map_port)
             page.paragraph(reach, note, 14.0, colour, gap=1.35)
 
     # --- game options ---

@@ -30,7 +30,7 @@ from demo_game.window.screens.menu import Menu
 from demo_game.window.screens.network_card import Network
 from failover.doctor.checks import Findings
 from failover.net.addresses import Address
-from failover.net.port_mapping.protocol import Mapping
+from failover.net.port_mapping.protocol import Mapping, MappingFailed
 from failover.net.relay.client import _REFUSALS, RelayClient
 from failover.node.bootstrap.join_diagnosis import diagnose_no_response
 from tests.support.waiting import wait_for
@@ -201,7 +201,8 @@ def relay_client(*, refusal="", addresses=("x",), is_registered=False):
 )
 def test_the_library_diagnoses_reach_the_player_in_plain_words(error, cause, words):
     text = opening_error(error)
-    how = f" For port mapping, the host must {IN_WINDOW.map_port}." if "port mapping" in error.player_text else ""
+    advice = f" For port mapping, the host must {IN_WINDOW.map_port}. If that fails, let a friend host."
+    how = advice if "port mapping" in error.player_text else ""
     assert (error.cause, text) == (cause, error.player_text + how)
     assert words in text and ":7777" not in text
 
@@ -238,6 +239,9 @@ def test_with_port_mapping_the_lobby_offers_the_ticket_instead_of_a_relay(tmp_pa
     client.config = replace(client.config, map_port=True)
     desk.game.show(Lobby(desk.game))
     assert "can try the ticket" in shown(desk) and "set a relay" not in shown(desk)
+    problem = MappingFailed("UPnP is off").player_text
+    client.status = replace(client.status, mapping_problem=problem, host=client.status.member)
+    assert problem in shown(desk) and "can try the ticket" not in shown(desk)
 
 
 def test_the_crash_warning_names_a_player_who_has_no_vote_yet():
@@ -251,9 +255,8 @@ def test_the_crash_warning_names_a_player_who_has_no_vote_yet():
 
 
 def test_an_unknown_relay_problem_is_shown_as_it_is():
-    assert code_reach(replace(RELAY_DOWN, problem="it is new", cause="new"), IN_WINDOW).endswith(
-        "right now: it is new."
-    )
+    status = replace(status_of(table_of(3, 0)), relay=replace(RELAY_DOWN, problem="it is new", cause="new"))
+    assert code_reach(status, IN_WINDOW).endswith("right now: it is new.")
 
 
 @pytest.mark.parametrize(
