@@ -7,15 +7,16 @@ import queue
 import sys
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, TextIO
 
 from failover import Prompt
 from failover.hosting import Hosting
 from failover.logs import lacks_notice
-from failover.rooms import Reply, Room
+from failover.rooms import Reply, Room, is_tryout
 from failover.ui.launcher import room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
 from failover.ui.shared_input import SharedInput
@@ -187,6 +188,24 @@ def write(text: str, end: str = "\n") -> None:
     print((text + end).encode(encoding, "replace").decode(encoding), end="", flush=True)  # noqa: T201
 
 
+class _DebuggerInput:
+    """Replaces `sys.stdin` under `failover try`, so that a debugger gets each line for which it is waiting."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self.stream = stream
+        self.readers: deque[queue.SimpleQueue[str]] = deque()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.stream, name)
+
+    def readline(self, size: int = -1) -> str:
+        if "bdb" not in sys.modules:  # the game must behave as it does in a terminal
+            return self.stream.readline(size)
+        answer: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self.readers.append(answer)
+        return answer.get()
+
+
 class Keyboard:
     """Reads the standard input. A read cannot be canceled, so one thread serves every overlay of the process."""
 
@@ -196,6 +215,7 @@ class Keyboard:
         self._receiver: Callable[[str | None], None] | None = None
         self._thread: threading.Thread
         self._has_ended = False
+        self._debugger: _DebuggerInput | None = None
 
     def ask(self, question: str) -> str:
         """Print a question, and wait for the answer. Raise EOFError at the end of the input."""
@@ -224,6 +244,8 @@ class Keyboard:
         if self._has_ended:
             receiver(None)
         elif not is_started:
+            if is_tryout() and sys.stdin is not None and self.shared is None and self._debugger is None:
+                sys.stdin = self._debugger = _DebuggerInput(sys.stdin)
             self._thread = threading.Thread(target=self._run, name="failover keyboard", daemon=True)
             self._thread.start()
 
@@ -240,13 +262,17 @@ class Keyboard:
             line = self._read(self.shared)
             self._has_ended = line is None
             assert self._receiver is not None
-            self._receiver(line)
+            if self._debugger is not None and self._debugger.readers:
+                self._debugger.readers.popleft().put("" if line is None else f"{line}\n")
+            else:
+                self._receiver(line)
 
     def _read(self, shared: SharedInput | None) -> str | None:
-        if isinstance(sys.stdin, io.TextIOWrapper) and sys.stdin.errors != "replace":
+        stream = sys.stdin if self._debugger is None else self._debugger.stream
+        if isinstance(stream, io.TextIOWrapper) and stream.errors != "replace":
             with suppress(OSError):  # the program has already read from it
-                sys.stdin.reconfigure(errors="replace")
-        source = shared or sys.stdin
+                stream.reconfigure(errors="replace")
+        source = shared or stream
         line = source.readline() if source else ""
         return line.removeprefix("\ufeff").strip() if line else None
 

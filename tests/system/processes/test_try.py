@@ -447,10 +447,12 @@ with create_room(Count, name="Me") as room:
 """
 
 
-def test_a_breakpoint_in_the_rules_does_not_move_the_host(start):
-    game = start(DEBUGGED, "game.py")
+def test_a_breakpoint_in_the_rules_gets_the_typed_lines_and_does_not_move_the_host(start):
+    overlay = "from failover.ui.terminal import Overlay; Overlay(room, lobby=False); room.ready()"
+    game = start(DEBUGGED.replace("room.ready()", overlay), "game.py")
     game.expect(r"1 Ada \| \(Pdb\)")
-    game.type("1 !import time; time.sleep(3)")  # outlasts BLOCKED_MAX_S
+    game.type("1 !import time; time.sleep(3); print(6 * 7000)")  # outlasts BLOCKED_MAX_S
+    game.expect(r"(?s)42000.*\(Pdb\)")
     game.type("1 continue")
     game.expect("inspected by Ada")
     assert "cannot host or respond" not in game.output
