@@ -5,6 +5,7 @@ import threading
 from collections.abc import Awaitable, Callable
 from concurrent.futures import wait
 from contextlib import suppress
+from contextvars import copy_context
 
 import trio
 
@@ -37,7 +38,10 @@ class LoopThread[T]:
         self._is_canceled = False
         self._token: trio.lowlevel.TrioToken | None = None
         self._scope = trio.CancelScope()
-        self._thread = threading.Thread(target=self._run, name=f"failover {what}", daemon=True)
+        # The game's code runs in this thread, and must keep settings such as those of `decimal`.
+        self._thread = threading.Thread(
+            target=self._run, name=f"failover {what}", daemon=True, context=copy_context()
+        )
 
     def start(self) -> None:
         """Start the thread, unless it has been canceled. Never blocks."""

@@ -1,5 +1,6 @@
 """A move that never returns gets a prompt on every computer, and then fails alone."""
 
+import decimal
 import threading
 from contextlib import ExitStack
 
@@ -56,3 +57,23 @@ def test_a_blocked_move_is_shown_and_canceled_without_loss(rooms_folder, relaxed
             wait_for(lambda room=room: room._latest_prompt() is None, "the end of the pause")
     assert "may_end.wait()" in caplog.text
     assert "cannot host" not in caplog.text
+
+
+class Bank(Game[dict]):
+    id, min_players = "org.example.bank", 1
+
+    def setup(self, ctx):
+        return {}
+
+    @move
+    def round_half(self, state, ctx) -> int:
+        return int(decimal.Decimal("2.5").to_integral_value())
+
+
+def test_the_thread_of_the_rules_has_the_context_in_which_the_room_was_opened():
+    with (
+        decimal.localcontext(rounding=decimal.ROUND_HALF_UP),
+        create_room(Bank, name="Ada", bind="127.0.0.1") as room,
+    ):
+        room.start().result(DEADLINE_S)
+        assert room.send(Bank.round_half).result(DEADLINE_S) == 3
