@@ -46,6 +46,8 @@ UNKNOWN_NAME = "Unknown player"
 ORPHANS_MAX = 16
 """How many archives are kept for each game after their rooms have been deleted."""
 FOLDER_VARIABLE = "FAILOVER_ROOMS"
+_ANY_NAME = "[!.]*"
+"""On another file system, macOS keeps a file's attributes in `._NAME`, which other systems then copy along."""
 
 
 @dataclass(frozen=True)
@@ -265,7 +267,7 @@ def keep_earlier(
 def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[float, Path, Summary]]:
     """Return the last use, path and summary of each room, newest first, including hidden and newer ones."""
     rooms = []
-    for path in _folder(game, root).glob("*.db"):
+    for path in _folder(game, root).glob(f"{_ANY_NAME}.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
             if (summary := read_summary(path) or _rebuild_summary(game, path)) is not None:
                 rooms.append((last_use(path), path, summary))
@@ -275,7 +277,7 @@ def all_rooms(game: type[Game[Any]], root: Path | None = None) -> list[tuple[flo
 def find_unusable(game: type[Game[Any]], key: str, root: Path | None = None) -> Path | None:
     """Return a storage file that cannot prove its seat, and that may be of the room with this `key_of`."""
     archived = {each.storage for each in archives_in(_folder(game, root))}
-    for path in (each.with_suffix(".db") for each in sorted(_folder(game, root).glob("*.json"))):
+    for path in (each.with_suffix(".db") for each in sorted(_folder(game, root).glob(f"{_ANY_NAME}.json"))):
         summary = read_summary(path)
         if path not in archived and (summary is None or (key in summary.keys and not path.exists())):
             return path
@@ -352,7 +354,7 @@ def new_path(game: type[Game[Any]], root: Path | None = None) -> Path:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise StorageFailed(f"cannot save games: {error}; set {FOLDER_VARIABLE} to a writable folder") from None
-    for path in folder.glob("*.db"):
+    for path in folder.glob(f"{_ANY_NAME}.db"):
         with suppress(OSError, ValueError):  # another process deleted the room meanwhile
             if time.time() - last_use(path) > HIDDEN_S and _can_expire(path) and not is_locked(path):
                 delete(path)

@@ -115,7 +115,7 @@ class PlayedGames:
         if any(folder.glob(f"*-{game.hex()[:8]}.hexhold")):
             return
         replay.save(folder / time.strftime(f"%Y%m%d-%H%M%S-{game.hex()[:8]}.hexhold"))
-        for old in sorted(folder.glob("*.hexhold"))[:-REPLAYS_MAX]:
+        for old in sorted(folder.glob("[!.]*.hexhold"))[:-REPLAYS_MAX]:
             old.unlink(missing_ok=True)
 
     def files(self) -> list[Path]:
@@ -125,7 +125,7 @@ class PlayedGames:
     def _files(self) -> Iterator[Path]:
         for folder in (self.replays, self.replays / "latest"):
             with suppress(OSError):
-                yield from folder.glob("*.hexhold")
+                yield from folder.glob("[!.]*.hexhold")
 
 
 def statistics(games: list[PlayedGame]) -> Statistics:

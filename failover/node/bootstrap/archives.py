@@ -39,7 +39,7 @@ PLAYED_MAX = 8
 IDLE_MAX = 2
 NOTE_ARCHIVED_TERM = "archived term"
 """The key of the metadata record that stores an archive's first Raft term. Running the archive raises the term."""
-_NAME = re.compile(r"(?P<storage>.+)\.(left|copy)-[0-9a-f]{8}-(?P<number>\d+)(?P<idle>-idle)?\.archive")
+_NAME = re.compile(r"(?!\._)(?P<storage>.+)\.(left|copy)-[0-9a-f]{8}-(?P<number>\d+)(?P<idle>-idle)?\.archive")
 
 
 @immutable

@@ -172,6 +172,13 @@ async def test_a_lost_summary_is_rebuilt(party, contents):
     assert (ben.room.seat, ben.room.players[1].id) == (1, old_id)
 
 
+async def test_the_attribute_files_of_macos_are_no_saves(party):
+    _, _, save = await match_without_ben(party)
+    for suffix in (".db", ".json", ".db.left-01234567-1.archive"):
+        overwrite(save.path.with_name(f"._{save.path.stem}{suffix}"))
+    assert sorted(each.name for each in saved_rooms(FullDiary, everything=True)) == list(THREE)
+
+
 async def test_a_save_whose_two_files_are_damaged_is_still_listed_and_named(party):
     _, _, save = await match_without_ben(party)
     overwrite(save.path)
