@@ -188,6 +188,11 @@ def write(text: str, end: str = "\n") -> None:
     print((text + end).encode(encoding, "replace").decode(encoding), end="", flush=True)  # noqa: T201
 
 
+def is_in_idle() -> bool:
+    """Return whether the program runs in IDLE, which holds back all output while any thread reads its input."""
+    return type(sys.stdin).__module__.startswith("idlelib")
+
+
 class _DebuggerInput:
     """Replaces `sys.stdin` under `failover try`, so that a debugger gets each line for which it is waiting."""
 
@@ -236,7 +241,7 @@ class Keyboard:
 
     def send_lines_to(self, receiver: Callable[[str | None], None]) -> None:
         """Pass each further line to `receiver`, and then None."""
-        if type(sys.stdin).__module__.startswith("idlelib"):  # it holds back all output while a thread reads
+        if is_in_idle():
             write("IDLE cannot read what you type during the game. To use commands, run the game in a terminal.")
             return
         is_started = self._receiver is not None

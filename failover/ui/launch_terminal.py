@@ -2,6 +2,7 @@
 
 import ctypes
 import sys
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -12,9 +13,10 @@ from failover.hosting.client.runner import LaunchedClient, Permission, has_plain
 from failover.hosting.player.handle import ScriptHosting
 from failover.hosting.player.matches import Lobby
 from failover.rooms import is_tryout
-from failover.ui.console import Console, keyboard, write
+from failover.ui.console import Console, is_in_idle, keyboard, write
 from failover.ui.shared_input import SharedInput
 from failover.ui.terminal import start_screen
+from failover.ui.transcript import HOLD_S
 
 NO_SCREENS = "This game cannot show its screens. Start it in a terminal, or install pygame-ce for a window."
 
@@ -41,6 +43,14 @@ class _SharedConsole(Console):
             while self._held and not self._must_hold():
                 write(self._held.pop(0))
 
+    def ask_for_command(self) -> None:
+        """Wait for a line, where the keyboard cannot be read in the background."""
+        try:
+            line = keyboard.ask("Type a command, or press Enter to refresh: ")
+        except EOFError:
+            line = None
+        self._on_line(line)
+
     def _must_hold(self) -> bool:
         return self._is_covered and (self.is_asking or self._hosting.has_ended or self._hosting.is_closed)
 
@@ -64,10 +74,11 @@ class TerminalScreens:
         self._title = title
         self._hosting: ScriptHosting
         self._console: _SharedConsole
-        self.is_interactive = sys.stdin.isatty()
+        self.is_interactive = sys.stdin.isatty() and not is_in_idle()
         self.asks_on_interrupt = self.is_interactive
         self._lobby_match = 0
         """The match of the latest lobby that has been introduced."""
+        self._ask_at = time.monotonic() + 2 * HOLD_S
         if has_program and has_plain_input():
             with suppress(OSError):  # the stream has no descriptor
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
@@ -103,6 +114,8 @@ class TerminalScreens:
         if isinstance(intermission, Lobby) and not is_running and intermission.match != self._lobby_match:
             self._lobby_match = intermission.match
             write("Until the match starts, you can type /players, /ticket and /quit. The owner can /kick NAME.")
+        if is_in_idle():
+            self._ask_in_idle(is_due=intermission is not None and is_asking and not is_running)
         if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:
@@ -112,6 +125,14 @@ class TerminalScreens:
             with suppress(EOFError):
                 keyboard.ask("Press Enter to quit.")
         return False
+
+    def _ask_in_idle(self, *, is_due: bool) -> None:
+        """Nothing is printed during a read, so the choices and the last command's effect must come first."""
+        if is_due and time.monotonic() < self._ask_at:
+            return
+        if is_due:
+            self._console.ask_for_command()
+        self._ask_at = time.monotonic() + 2 * HOLD_S
 
     def close(self) -> None:
         self._set_reading(False)

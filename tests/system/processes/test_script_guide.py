@@ -282,3 +282,28 @@ def test_a_client_that_forks_sees_its_connection_close(tmp_path):
     script = write_script(tmp_path, ATTACH, SERVE)
     with Program(sys.executable, "-c", FORKING_CLIENT, script) as client:
         client.expect("received b''")
+
+
+IDLE = """
+import io, sys
+
+class StdInputFile(io.TextIOBase):
+    __module__ = "idlelib.run"
+    readline = sys.stdin.readline
+
+    def isatty(self):
+        return True
+
+sys.stdin = StdInputFile()
+"""
+
+
+def test_idle_has_no_first_lobby_and_asks_for_the_commands_of_a_rematch(tmp_path):
+    (tmp_path / "play.py").write_text(WITHOUT_TOOLKITS + IDLE + PLAY)
+    (tmp_path / "server.py").write_text(FLEET + REMATCH)
+    (tmp_path / "board.py").write_text(BOARD)
+    with Program(sys.executable, tmp_path / "play.py") as ada:
+        ada.type("Ada", "")
+        ada.expect("(?s)Ada wins.*Type a command")
+        ada.type("/again")
+        wait_for(lambda: ada.type("/start") or ada.output.count("in a new world") > 1, lambda: ada.output)
