@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from failover import Storage, StorageFailed
+from failover import SqliteStorage, Storage, StorageFailed
 from failover.node.bootstrap.join_client import known_cluster
 from failover.node.bootstrap.startup import open_storage
 from failover.node.recovery.replay import replay_storage
@@ -22,7 +22,6 @@ from failover.rooms.machine import RoomMachine
 from failover.rooms.protocol.commands import KEY_SIZE
 from failover.rooms.rules.schema import Schema
 from failover.state.application import member_with_key
-from failover.storage.sqlite import SqliteStorage
 
 _WAL_MAGIC = b"\x37\x7f\x06"
 """How every write-ahead log begins (https://www.sqlite.org/fileformat.html, section 4.1)."""

@@ -40,6 +40,7 @@ class Console:
         self.transcript = Transcript(has_host_events=isinstance(game, Hosting))
         self.transcript.has_keyboard = keyboard.shared is None
         self._update_at: float | None = None
+        self._ask_at = time.monotonic() + 2 * HOLD_S
         self._lines: list[str] = []
         self._has_reader = False
         self.has_input_ended = False
@@ -73,6 +74,21 @@ class Console:
                     return None
                 changed = self._changed
             await changed
+
+    def ask_for_command(self, *, is_due: bool) -> None:
+        """Wait for a line, where the keyboard cannot be read in the background.
+
+        Nothing is printed during the read, so the choices and the last command's effect must come first.
+        """
+        if is_due and time.monotonic() < self._ask_at:
+            return
+        if is_due:
+            try:
+                line = keyboard.ask("Type a command, or press Enter to refresh: ")
+            except EOFError:
+                line = None
+            self._on_line(line)
+        self._ask_at = time.monotonic() + 2 * HOLD_S
 
     def _print_changes(self, events: Sequence[object] = ()) -> None:
         with self.lock:

@@ -2,7 +2,6 @@
 
 import ctypes
 import sys
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
@@ -16,7 +15,6 @@ from failover.rooms import is_tryout
 from failover.ui.console import Console, is_in_idle, keyboard, write
 from failover.ui.shared_input import SharedInput
 from failover.ui.terminal import start_screen
-from failover.ui.transcript import HOLD_S
 
 NO_SCREENS = "This game cannot show its screens. Start it in a terminal, or install pygame-ce for a window."
 
@@ -42,14 +40,6 @@ class _SharedConsole(Console):
             self._is_covered = is_covered
             while self._held and not self._must_hold():
                 write(self._held.pop(0))
-
-    def ask_for_command(self) -> None:
-        """Wait for a line, where the keyboard cannot be read in the background."""
-        try:
-            line = keyboard.ask("Type a command, or press Enter to refresh: ")
-        except EOFError:
-            line = None
-        self._on_line(line)
 
     def _must_hold(self) -> bool:
         return self._is_covered and (self.is_asking or self._hosting.has_ended or self._hosting.is_closed)
@@ -78,7 +68,6 @@ class TerminalScreens:
         self.asks_on_interrupt = self.is_interactive
         self._lobby_match = 0
         """The match of the latest lobby that has been introduced."""
-        self._ask_at = time.monotonic() + 2 * HOLD_S
         if has_program and has_plain_input():
             with suppress(OSError):  # the stream has no descriptor
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
@@ -115,7 +104,7 @@ class TerminalScreens:
             self._lobby_match = intermission.match
             write("Until the match starts, you can type /players, /ticket and /quit. The owner can /kick NAME.")
         if is_in_idle():
-            self._ask_in_idle(is_due=intermission is not None and is_asking and not is_running)
+            self._console.ask_for_command(is_due=intermission is not None and is_asking and not is_running)
         if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:
@@ -125,14 +114,6 @@ class TerminalScreens:
             with suppress(EOFError):
                 keyboard.ask("Press Enter to quit.")
         return False
-
-    def _ask_in_idle(self, *, is_due: bool) -> None:
-        """Nothing is printed during a read, so the choices and the last command's effect must come first."""
-        if is_due and time.monotonic() < self._ask_at:
-            return
-        if is_due:
-            self._console.ask_for_command()
-        self._ask_at = time.monotonic() + 2 * HOLD_S
 
     def close(self) -> None:
         self._set_reading(False)
