@@ -155,3 +155,6 @@ class Channel:
         The counts cover about the last 1,000 datagrams, and are used to estimate packet loss.
         """
         return self._replay.delivery_counts()
+
+    def restart_counts(self) -> None:
+        self._replay.restart_counts()

@@ -28,11 +28,12 @@ class ReplayWindow:
     old (CVE-2016-2181, netcode issue 86).
     """
 
-    __slots__ = ("_highest", "_words")
+    __slots__ = ("_counted_from", "_highest", "_words")
 
     def __init__(self) -> None:
         self._words = [0] * _WORDS
         self._highest = 0
+        self._counted_from = 0
 
     def is_fresh(self, counter: int) -> bool:
         """Return whether `counter` has not been seen and is not too old. This does not change the window."""
@@ -51,9 +52,14 @@ class ReplayWindow:
         if not self._words[(self._highest >> 6) % _WORDS]:
             return 0, 0  # no counter has been marked yet
         newest = self._highest >> 6
-        oldest = max(0, newest - _WORDS // 2 + 1)
-        marked = sum(self._words[word % _WORDS].bit_count() for word in range(oldest, newest + 1))
-        return marked, self._highest + 1 - (oldest << 6)
+        first = max(self._counted_from, (newest - _WORDS // 2 + 1) << 6)
+        words = [self._words[word % _WORDS] for word in range(first >> 6, newest + 1)]
+        words[0] >>= first & 63
+        return sum(map(int.bit_count, words)), self._highest + 1 - first
+
+    def restart_counts(self) -> None:
+        """Leave the datagrams before the latest one out of `delivery_counts`."""
+        self._counted_from = self._highest
 
     def mark(self, counter: int) -> None:
         """Record the counter of a datagram that passed `is_fresh` and was then authenticated."""

@@ -33,7 +33,7 @@ class LinkStatus:
     loss: float | None
     """The packet loss from the other member to this one, as a fraction from 0 to 1.
 
-    It is measured over roughly the last thousand datagrams, and is None until there are enough of them.
+    It is measured over up to a thousand datagrams on the current path, and is None until there are enough of them.
     """
     datagrams_out: int
     """The number of encrypted datagrams sent to the other member."""

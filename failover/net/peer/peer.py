@@ -45,6 +45,8 @@ INFINITE = float("inf")
 
 _ONCE_PER_DATAGRAM = (frames.Ping, frames.Relay)
 _BATCH_FRAMES = frozenset({frames.Open, frames.Chunk, frames.Ack})
+PATH_SETTLES_S = 8.0
+"""For this long after a switch, both members also probe other addresses, which would look like packet loss."""
 
 
 class Peer:
@@ -633,6 +635,9 @@ class Peer:
             self._keepalive_at = self._next_keepalive(now)
             self.ping(now)
         self.paths.tick(now)
+        if now < self.paths.active_since + PATH_SETTLES_S:
+            for channel in self.channels.confirmed:
+                channel.restart_counts()
         self.initiator.tick(now)
         self.sender.tick(now)
         self.receiver.tick(now)

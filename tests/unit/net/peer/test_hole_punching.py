@@ -60,6 +60,14 @@ def test_guests_connect_at_any_distance_and_behind_several_nats(hops, depths):
     assert are_direct(*guests)
 
 
+def test_the_probes_of_hole_punching_do_not_count_as_packet_loss():
+    network = TrackingNetwork(delay_s=0.02)
+    host, ben, cyn = gather(network, TrackingRouter(2), TrackingRouter(3))
+    start_first(network, ben, cyn)
+    talk(network, host, ben, cyn, seconds=15, every=0.1)
+    assert ben.peers.links(network.now)[cyn.member].loss < 0.02
+
+
 @pytest.mark.parametrize("seed", by_tier(2, range(40)))
 def test_guests_connect_over_a_slow_and_lossy_network(seed):
     network = TrackingNetwork(seed, delay_s=0.1, jitter_s=0.05, loss=0.03)
