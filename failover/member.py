@@ -607,7 +607,8 @@ async def open_member[View = object](
             cannot be resumed.
         ticket: A ticket from `invite()` or a code from `short_code()`, for joining. A member that has already
             joined normally ignores this argument. The exception is a member that was offline while four or more
-            other members left. Such a member needs a new ticket (not a short code) to reconnect, and keeps its id.
+            other members left, or while their addresses changed. It needs a new ticket (not a short code) to
+            reconnect, and keeps its id.
         create: Create a new cluster if the storage is empty and there is no ticket.
         serve: The server function, which runs only on the host. By default, the host proposes every request as a
             command, in order of arrival.

@@ -6,13 +6,13 @@ from dataclasses import replace
 import pytest
 import trio
 
-from failover import Address
+from failover import Address, MemoryStorage, Stopped
 from failover.net.host_names import parse_claimed
 from failover.net.tickets import Contact, Ticket
 from failover.node.membership.peer_directory import NO_RESPONSE_S
 from tests.support.tiers import long
 from tests.support.waiting import until
-from tests.support.world import AirTransport, move
+from tests.support.world import AirTransport, crash, move
 
 
 class BehindNat(AirTransport):
@@ -39,6 +39,30 @@ async def test_a_ticket_has_the_address_that_the_inviter_has_just_moved_to(world
     await ada.member.invite()
     move(world, ada, "10.0.5.5")
     await world.open(ticket=await ada.member.invite())
+
+
+@pytest.mark.parametrize("has_forked", [False, True])
+async def test_a_new_ticket_leads_a_returning_member_to_the_new_addresses(world, has_forked):
+    storage = MemoryStorage()
+    ada = await world.open(create=True)
+    ben = await world.open(storage=storage, ticket=await ada.member.invite())
+    await trio.sleep(3)
+    if has_forked:
+        await crash(world, ben)
+        await trio.sleep(5)
+        await ada.member.continue_alone()
+    else:
+        await ben.close()
+    move(world, ada, "10.0.5.5")
+    await trio.sleep(1)
+    options = {"storage": storage, "ticket": await ada.member.invite(), "at": Address("10.0.6.6", 7)}
+    returned = await world.open(**options)
+    if has_forked:
+        await until(lambda: returned.events(Stopped))  # in order to rejoin
+        await returned.close()
+        returned = await world.open(**options)
+    await until(lambda: returned.member.status().host == ada.member.id)
+    assert returned.member.id == ben.member.id
 
 
 async def test_a_joiner_behind_nat_keeps_using_the_address_that_has_admitted_it(world):
