@@ -146,7 +146,8 @@ class Client:
                 if was_unused or isinstance(error, failover.StorageMissing):
                     # The member never joined a game. Delete its files, so that the next attempt can start afresh.
                     remove_game(folder, keeps_folder=had_folder)
-                self.failure = None if self._is_closing else error
+                self.was_removed = isinstance(error, failover.NotAdmitted) and "permanently removed" in str(error)
+                self.failure = None if self._is_closing or self.was_removed else error
             self._wake()
 
         try:

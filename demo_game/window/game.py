@@ -163,9 +163,13 @@ class Game:
     ) -> None:
         """Create, join or resume a game, and show the loading screen. Anyone can join a `listed` game."""
         from demo_game.client.client import Client  # noqa: PLC0415 - imports the failover library
+        from demo_game.client.saved_seat import find_folder  # noqa: PLC0415
 
         self._close_table(for_good=False)  # a window takes part in only one game at a time
         self.typed = ticket or ""
+        if ticket and folder is None:
+            own = [each for each in self.saved.games() if self.saved.settings.name in ("", each.name)]
+            folder = find_folder(ticket, (Path(each.folder) for each in own))
         config = self._opener(ticket, solo, folder)
         name = self.saved.settings.name or config.name
         config = replace(config, name=name, is_listed=listed, is_in_window=True, dev=self.dev)

@@ -77,7 +77,7 @@ class OpeningScreen(Screen):
         if "alone" not in self._status.offers:
             page.paragraph(self._status.outage.advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
             return
-        advice = f"{WHY_WAIT} Keep this window open to wait, or continue from this computer's copy of the game."
+        advice = f"{WHY_WAIT} Wait, or continue alone. If they are playing, ask for a ticket, and join with it."
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
         page.button("alone", Box(box.right - 250, box.bottom - 48, 250, 48), "Continue alone (C)")
 

@@ -95,6 +95,7 @@ MAY_IMPORT_BESIDE_PUBLIC = {
 ONLY_FOR_THE_MEMBER_API = ("failover.http.member_api", "failover.machines", "prometheus_client", "wsproto")
 SHARED_WITH_THE_GAME = {
     ("demo_game/cli/witness.py", "failover.cli.witness.witness_one_game"),
+    ("demo_game/client/saved_seat.py", "failover.net.tickets.Ticket"),
     ("demo_game/window/drawing/fonts.py", "failover.encoding.text_order.displayed"),
     *(
         ("demo_game/window/main.py", f"failover.ui.pyglet_keyboard.{name}")
