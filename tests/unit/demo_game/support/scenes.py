@@ -49,7 +49,7 @@ from failover import Outage
 from failover.doctor.checks import Findings
 from failover.net.addresses import Address
 from failover.net.lan.lan_sockets import LAN_DENIED
-from failover.net.port_mapping.protocol import ALLOW_MAPPING, MappingFailed
+from failover.net.port_mapping.protocol import ALLOW_MAPPING, MappingFailed, NoPublicAddress
 from failover.net.relay.names import parse
 from failover.node.bootstrap.join_diagnosis import _diagnose_addresses
 from failover.node.discovery import short_codes
@@ -336,6 +336,9 @@ def shots() -> Iterator[Shot]:
     yield "lobby-full", at(Lobby, played(ready, ticket=TICKET, code="K7QF-3MDA"))
     for name, code, relay in (("internet", "T9XB-K7QF-3MDA", RELAY), ("relay-down", "WWWW-WWWW-WWWW", RELAY_DOWN)):
         yield f"lobby-{name}", at(Lobby, with_relay(played(few, ticket=TICKET, code=code), relay))
+    unmapped = played(few, ticket=TICKET, code="K7QF-3MDA")
+    unmapped.status = replace(unmapped.status, mapping_problem=NoPublicAddress("192.168.0.2").player_text)
+    yield "lobby-unmapped", at(Lobby, unmapped)
     yield "lobby-only-link", at(Lobby, played(ready, ticket=TICKET, code="K7QF-3MDA", crash_warning=ONLY_LINK))
     pair = replace(few, seats=few.seats[:2], options=Options(players=2))
     for name, note in (("two", TWO_COMPUTERS), ("two-unprotected", TWO_UNPROTECTED)):
