@@ -85,9 +85,11 @@ class ScreenLauncher(Launcher):
             text = error.player_text.replace(OTHER_HOMES, _JOIN_ADVICE)
             raise Unreachable(*error.args, cause=error.cause, player_text=text) from error
         link = room_of(game)._link
-        link.crash_warning.remedy = f"the other players can restart the game, and {_TURN_ON}"
+        remedy = f"restart the game, and {_TURN_ON}"
+        link.crash_warning.remedy = f"the other players can {remedy}"
         if not is_on:
-            link.invitation.lan_advice = f"To change that, restart the game, and {_TURN_ON}."
+            link.invitation.lan_advice = f"To change that, {remedy}."
+            link.invitation.ticket_advice = link.connectivity.ticket_advice = f"To send one yourself, {remedy}."
         return game
 
     def _load_log(self) -> list[str]:

@@ -71,6 +71,8 @@ class Connectivity:
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
         self.return_ticket = ""
         """See `Prompt.ticket`."""
+        self.ticket_advice = ""
+        """See `RoomInvitation.ticket_advice`."""
         self._last_met: tuple[str, ...] = ()
         """The name of the player who was last found in another copy of the game, if any."""
         self._has_chosen_rejoin = False
@@ -253,7 +255,7 @@ class Connectivity:
             return TRY_CURRENT_CODE
         if self._internals.own_address.forwarded:
             return SEND_TICKET
-        return RELAY_DOWN if self._internals.relay_status() else ASK_FOR_TICKET
+        return RELAY_DOWN if self._internals.relay_status() else f"{ASK_FOR_TICKET} {self.ticket_advice}".rstrip()
 
     def _update_return_ticket(self) -> None:
         ticket = ""

@@ -50,6 +50,8 @@ class RoomInvitation:
         """Why the router has opened no port and what to do about it, if friends in other homes need one."""
         self.lan_advice = ""
         """A sentence on how this player can turn on port mapping, if the start screen has a switch for it."""
+        self.ticket_advice = ""
+        """The same, for a player who is cut off. The others may have no useful ticket either."""
         self.is_alone = True
         """Whether no other player is connected."""
         self._route: TicketReach | Literal["relay", "cut off"] = "unknown"
@@ -65,7 +67,7 @@ class RoomInvitation:
             return "The code works over the internet."
         if route in TICKET_HINTS:
             return f"The code works only on this network. {TICKET_HINTS[route]}"
-        advice = CUT_OFF if route == "cut off" else self.lan_advice
+        advice = f"{CUT_OFF} {self.ticket_advice}" if route == "cut off" else self.lan_advice
         return f"{LAN_ONLY} {advice}".rstrip()
 
     @property

@@ -128,6 +128,8 @@ async def lose_power_and_move(party, move_house):
 async def test_a_game_that_opens_paused_offers_a_ticket_that_leads_back(party, move_house, continues_alone):
     ada, ben = await lose_power_and_move(party, move_house)
     assert ada.room.prompt.text.endswith(SEND_TICKET) and ben.room.prompt.text.endswith(ASK_FOR_TICKET)
+    ben.room._link.connectivity.ticket_advice = "Flip the switch."
+    await ben.until(lambda room: room.prompt.text.endswith(f"{ASK_FOR_TICKET} Flip the switch."))
     assert ada.room.ticket == ben.room.prompt.ticket == ""
     ticket = ada.room.prompt.ticket
     assert ticket not in repr(ada.room.prompt)
@@ -196,7 +198,8 @@ async def test_the_last_player_to_quit_is_told_to_ask_for_a_ticket_if_her_own_is
     await quit_in_turn(*await start_in_homes(party, ("Ada", "Ben", "Cyn")))
     cyn = await move_house("Cyn")
     await cyn.until(lambda room: room.ticket and not room.is_paused)
-    assert OverlayModel(cyn.room).state().reach_text.endswith(CUT_OFF)
+    cyn.room._link.invitation.ticket_advice = "Flip the switch."
+    assert OverlayModel(cyn.room).state().reach_text.endswith(f"{CUT_OFF} Flip the switch.")
     ada = await move_house("Ada", **home(9))
     ticket = await paused_ticket(ada)
     await cyn.close()

@@ -103,7 +103,9 @@ def mapping_of(share_hosting):
 def test_the_switch_is_off_until_it_is_chosen_and_is_then_remembered_for_that_game(share_hosting):
     window = Window()
     assert f"{SWITCH} This switch opens a port in your router" in window.draw()
-    assert SWITCH in window.host()._link.invitation.lan_advice
+    link = window.host()._link
+    for advice in (link.invitation.lan_advice, link.invitation.ticket_advice, link.connectivity.ticket_advice):
+        assert SWITCH in advice
     assert mapping_of(share_hosting) is False
     window.click("homes")
     for each, is_on in ((window, True), (Window(), True), (Window("org.example.other"), False)):
