@@ -423,6 +423,8 @@ class Game:
     def _clipboard(self, key: str) -> None:
         field = self.top.fields.get(self.focus)
         if key == "v" and field is not None:
+            if self.focus == "ticket":  # nothing can be added to a ticket, and the field may hold one that failed
+                field.clear()
             field.type(self._services.paste()[:4_000])
         elif key == "c" and not self.top.key("copy") and field is not None:
             self.copy(field.text)

@@ -183,11 +183,11 @@ def test_every_menu_control_is_reachable_with_tab(desk: Desk) -> None:
     assert sorted(reached) == sorted(names)
 
 
-def test_long_ticket_is_pasted_in_full_and_its_end_stays_visible(desk: Desk) -> None:
+def test_a_pasted_ticket_replaces_the_text_in_full_and_its_end_stays_visible(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     desk.press("ticket")
-    desk.clipboard = "failover1-" + "k7qf3mda" * 60
-    desk.game.key("v", control=True)
+    for desk.clipboard in ("a ticket that has failed", "failover1-" + "k7qf3mda" * 60):
+        desk.game.key("v", control=True)
     assert desk.game.screen.fields["ticket"].text == desk.clipboard
     texts = [item.text for item in desk.page().items if hasattr(item, "text")]
     assert any(words and desk.clipboard.endswith(words) and len(words) > 20 for words in texts)
