@@ -13,7 +13,15 @@ LEAVE_TIMEOUT_S = 3.0
 LEAVE_RETRY_S = 0.1
 
 
-def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
+async def depart(schema: Schema, link: Link, member: Member[RoomView], *, wants_to_leave: bool) -> bool:
+    """Give up the seat unless it is to be kept. Return whether the saved room can be deleted."""
+    if not (_should_leave(schema, link, member, wants_to_leave) and await leave(member)):
+        return False
+    # If the others have left at the same moment, this has become the last copy.
+    return bool(_other_players(member)) or _should_leave(schema, link, member, wants_to_leave)
+
+
+def _should_leave(schema: Schema, link: Link, member: Member[RoomView], wants_to_leave: bool) -> bool:
     """Return whether to ask the others for a departure.
 
     A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby with
@@ -28,14 +36,15 @@ def should_leave(schema: Schema, link: Link, *, wants_to_leave: bool) -> bool:
     if wants_to_leave:
         return True
     room = latest.room
-    if link.state is LinkState.ENTERED and link.member is not None:
-        room = link.member.state.room  # a first save can be confirmed before another task has published it
+    if link.state is LinkState.ENTERED:
+        room = member.state.room  # a first save can be confirmed before another task has published it
     if room.is_gathering and room.match == 1:
         return True
     if any(each in room.lobby for each in (bytes(link.id), link.id.hex().encode())):
         return False
     can_resume = room.phase == "playing" or (room.phase == "over" and schema.lobby is not None)
-    is_last_copy = schema.has_changed_lobby(room) and not room.has_other_computers(link.id)
+    is_alone = not (room.has_other_computers(link.id) and _other_players(member))
+    is_last_copy = is_alone and schema.has_changed_lobby(room)
     is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
     return not ((can_resume or is_last_copy) and is_needed)
 
@@ -47,7 +56,7 @@ async def leave(member: Member[RoomView]) -> bool:
             try:
                 await member.leave()
             except failover.Refused:  # this member is the only voter, so the others cannot resume without it
-                others = [each for each in member.members if each.id != member.id and not each.is_witness]
+                others = _other_players(member)
                 if not any(each.is_connected for each in others):
                     return not others
                 await trio.sleep(LEAVE_RETRY_S)  # they are about to get a vote, or to leave as well
@@ -56,3 +65,7 @@ async def leave(member: Member[RoomView]) -> bool:
             else:
                 return True
     return False
+
+
+def _other_players(member: Member[RoomView]) -> list[failover.MemberPresence]:
+    return [each for each in member.members if each.id != member.id and not each.is_witness]

@@ -321,8 +321,8 @@ class Session:
         with trio.move_on_after(CLOSE_TIMEOUT_S):
             await self._wait_for_calls()
             await link.stop_streaming()
-        should_leave = departure.should_leave(self._options.schema, link, wants_to_leave=self._wants_to_leave)
-        if should_leave and self._may_leave and await departure.leave(member):
+        schema = self._options.schema
+        if self._may_leave and await departure.depart(schema, link, member, wants_to_leave=self._wants_to_leave):
             self.state = SessionState.LEFT
         else:  # even after an earlier departure, which a rejoin has undone
             self.state = SessionState.JOINED

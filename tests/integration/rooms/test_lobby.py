@@ -34,6 +34,17 @@ async def test_closing_before_the_first_match_keeps_what_was_prepared_in_the_lob
     assert (await party.open(League, "Ada", save)).room.lobby.chat == ["Until tomorrow."]
 
 
+async def test_players_who_close_a_changed_lobby_at_once_keep_one_copy(party):
+    ada, ben = await party.lobby(League, TWO)
+    await ada.room.send(League.chat, "Until tomorrow.")
+    await trio.sleep(3)
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(ada.close)
+        nursery.start_soon(ben.close)
+    [save] = saved_rooms(League)
+    assert (await party.open(League, save.name, save)).room.lobby.chat == ["Until tomorrow."]
+
+
 async def test_a_player_who_misses_a_match_keeps_what_the_lobby_holds_under_her_id(party):
     ada, _, cyn = await party.lobby(League, [*TWO, "Cyn"])
     await cyn.room.send(League.choose, "red")
