@@ -43,6 +43,8 @@ from failover.rooms.session.saved_check import check_saved
 
 SECOND_ATTEMPT_WITHIN_S = 20.0
 """A join that takes longer to fail has reached the game, so other contacts would not help."""
+NEW_COPY = "You now have a new copy from the other players."
+USED_KEY = "A saved game can get its seat back only once. Ask the owner to remove your old seat, and join again."
 
 
 class Opened(NamedTuple):
@@ -176,29 +178,51 @@ class Arrival:
 
     async def _replace(self, path: Path, summary: Summary, code: str, fault: type[FailoverError]) -> Opened:
         """Join the game to which a code or ticket leads, in the seat of a saved room whose file is unusable."""
+        if fault is StorageCopied:
+            return await self._replace_copy(path, summary, code)
         room = _describe(summary, self._noun)
         if fault is StorageMissing:
             problem = f"{room} has lost its file, {path}."
-        elif fault is StorageCopied:
-            if not summary.is_copy_archived:
-                with salvage.open_duplicate(path) as storage:
-                    archive = saved.keep_earlier(storage, path, summary, self._options.surroundings.entropy)
-                is_solo = archive is not None and summary.has_peers is False
-                summary = replace(summary, is_copy_archived=True, is_damaged=is_solo)
-                saved.write_summary(path, summary)
-                if archive is not None and is_solo:
-                    return await self._resume(SavedRoom(archive.path, summary.name, summary.players, "", 0.0))
-            problem = (
-                f"{room} is a copy or an old backup, and can be continued as a separate game from all saved "
-                f"games. If it was only moved to another drive and back, open it once on that drive, by setting "
-                f"{saved.FOLDER_VARIABLE}. Its file is kept as {path}."
-            )
         else:
             problem = f"{room} is damaged. Its file is kept as {path}."
             if progress_mark.is_rolled_back(path):
                 problem += " An earlier copy, without the latest moves, is among all saved games."
         if summary.has_peers is False:
             raise fault(f"{problem} No other computer has a copy of this game.")
+        opened = await self._reclaim(path, summary, code, fault, problem)
+        self._announce(f"{problem} {NEW_COPY}")
+        return opened
+
+    async def _replace_copy(self, path: Path, summary: Summary, code: str) -> Opened:
+        """A backup of a game of one may predate its other players, so it opens only if they are not found."""
+        archive = None
+        if not summary.is_copy_archived:
+            with salvage.open_duplicate(path) as storage:
+                archive = saved.keep_earlier(storage, path, summary, self._options.surroundings.entropy)
+            summary = replace(summary, is_copy_archived=True)
+            saved.write_summary(path, summary)
+        room = _describe(summary, self._noun)
+        problem = (
+            f"{room} is a copy or an old backup, and can be continued as a separate game from all saved games. If "
+            f"it was only moved to another drive and back, open it once on that drive, by setting "
+            f"{saved.FOLDER_VARIABLE}. Its file is kept as {path}."
+        )
+        try:
+            opened = await self._reclaim(path, summary, code, StorageCopied, problem)
+            outcome = f"is now among all saved games. {NEW_COPY}"
+        except StorageCopied:
+            if archive is None or summary.has_peers is not False:
+                raise
+            saved.set_left(path, True)  # its code still leads to it, and so to the seat
+            opened = await self._resume(SavedRoom(archive.path, summary.name, summary.players, "", 0.0))
+            outcome = "continues as a separate game, with a new code."
+        self._announce(f"{room} was a copy or an old backup, which {outcome}")
+        return opened
+
+    async def _reclaim(
+        self, path: Path, summary: Summary, code: str, fault: type[FailoverError], problem: str
+    ) -> Opened:
+        """Join with the unusable room's key as proof of the seat. Raise `fault` if that cannot be tried."""
         key = bytes.fromhex(summary.private_key) or salvage.find_private_key(path)
         if not key or not summary.identifies_room or summary.is_damaged:
             saved.write_summary(path, replace(summary, is_damaged=True))
@@ -218,14 +242,14 @@ class Arrival:
                 "you if it is paused. Then enter the code that their screen shows."
             ) from error
         except NotAdmitted as error:
-            raise NotAdmitted(f"{problem} {error}") from error
+            advice = USED_KEY if str(error).endswith(("is full.", "has already started.")) else ""
+            raise NotAdmitted(f"{problem} {error} {advice}".rstrip()) from error
         saved.write_summary(path, replace(summary, private_key=key.hex()))  # `WayBack` finds the room by this
         opened.slot.update(summary.keys)
-        if fault is StorageCopied:
-            problem = f"{room} was a copy or an old backup, which is now among all saved games."
-        notice = f"{problem} You now have a new copy from the other players."
-        self._link.notifier.announce(MoveRejected("rejoin", notice))
         return opened
+
+    def _announce(self, notice: str) -> None:
+        self._link.notifier.announce(MoveRejected("rejoin", notice))
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S

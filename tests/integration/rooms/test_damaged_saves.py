@@ -279,6 +279,46 @@ async def test_the_backup_of_a_game_of_one_opens(party):
         await ada.close()
 
 
+@pytest.mark.parametrize("is_ben_late", [False, True])
+async def test_a_backup_from_before_a_friend_joined_leads_to_the_running_game(party, is_ben_late):
+    game = type("Solo", (OpenDiary,), {"min_players": 1})
+    [ada] = await party.match(game, THREE[:1])
+    await ada.room.send(Diary.write, "gold")
+    await ada.close()
+    save = save_of("Ada", game)
+    restore = back_up(save)
+    ada = await party.open(game, "Ada", save)
+    code = ada.room.code
+    ben = await party.open(game, "Ben", code)
+    await ada.room.send(Diary.write, "more gold")
+    await ada.close()
+    if is_ben_late:
+        await ben.close()
+    restore()
+    restore_to_new_files(save)
+    if is_ben_late:
+        ada = await party.open(game, "Ada", code)
+        assert any("separate game" in each.reason for each in ada.seen(MoveRejected))
+        await ada.close()
+        await party.open(game, "Ben", code)
+        await trio.sleep(3)
+    ada = await party.open(game, "Ada", code)
+    assert ada.room.seat == 0 and "Ada: more gold" in ada.room.view.lines
+
+
+async def test_a_backup_that_has_already_got_its_seat_back_says_what_to_do(party):
+    ada, _, save = await match_without_ben(party)
+    restore = back_up(save)
+    restore_to_new_files(save)
+    ben = await party.open(FullDiary, "Ben", save)
+    await ada.until(lambda room: room.code not in ("", save.code))
+    await ben.close()
+    save_of("Ben").delete()
+    restore()
+    with pytest.raises(NotAdmitted, match=r"only once.*remove your old seat"):
+        await party.open(FullDiary, "Ben", ada.room.code)
+
+
 async def test_a_backup_can_be_continued_as_a_separate_game_if_the_others_are_not_playing(party):
     ada, cyn, save = await match_without_ben(party)
     await ada.close()
