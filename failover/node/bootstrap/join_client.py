@@ -303,28 +303,29 @@ def ticket_note(ticket: Ticket) -> bytes:
 
 
 def ticket_for_refresh(ticket: Ticket, known: JoinAccepted, storage: Storage) -> Ticket | None:
-    """Return the ticket that an existing member should use to fetch the current secrets and addresses.
+    """Return the ticket that an existing member should use to fetch the cluster's current secrets.
 
     The cluster replaces its secrets whenever a member leaves. If a member misses too many replacements while
-    offline, its peers stop responding to it. It also loses them if all of their addresses change. With a new
-    ticket, the member can reach them again, and keep its identity.
+    offline, its peers stop responding to it. With a new ticket, the member can fetch the current secrets and keep
+    its identity.
 
     A ticket lists members to contact, but a forged ticket could list an attacker's computer. The returned ticket
     therefore keeps only the contacts that this member already knows as members.
 
     Returns None in any of these cases:
 
-    - None of the ticket's contacts is a known member.
     - This member has already used the ticket.
-    - This member already has the ticket's secret and all of its addresses.
+    - None of the ticket's contacts is a known member.
+    - This member already has the cluster secret that the ticket contains.
     """
-    addresses = {info.member: set(info.parsed_addresses()) for info in known.members}
-    contacts = tuple(contact for contact in ticket.contacts if contact.member in addresses)
-    has_new_address = any(set(each.addresses) - addresses[each.member] for each in contacts)
-    has_new_secret = all(each.entry_key != ticket.entry_key for each in known.secrets)
-    if storage.get_note(NOTE_TICKET) == ticket_note(ticket) or not (has_new_address or has_new_secret):
+    if storage.get_note(NOTE_TICKET) == ticket_note(ticket):
         return None
+    members = {info.member for info in known.members}
+    contacts = tuple(contact for contact in ticket.contacts if contact.member in members)
     if not contacts:
-        log.warning("ignoring the ticket because it lists no known member of this cluster")
+        log.warning("ignoring the ticket because it lists no known member; ask an earlier member for one")
+        return None
+    if any(each.entry_key == ticket.entry_key for each in known.secrets):
+        storage.set_note(NOTE_TICKET, ticket_note(ticket))  # it will look new once that secret is forgotten
         return None
     return replace(ticket, contacts=contacts)

@@ -21,7 +21,7 @@ from failover.net.peers import Peers
 from failover.net.relay.names import RelayName
 from failover.net.secrets import Secrets
 from failover.net.sockets import Transport, UdpTransport
-from failover.net.tickets import Ticket
+from failover.net.tickets import Contact, Ticket
 from failover.node.bootstrap.join_client import (
     MEMBER,
     NOTE_APPLICATION,
@@ -96,6 +96,8 @@ class StartupState:
     """Whether the member was opened with a `Group`."""
     rejoin_failure: Stayed | None = None
     """Set if the member tried to move to another generation during this startup, and failed."""
+    contacts: tuple[Contact, ...] = ()
+    """The contacts in the application's ticket, whose addresses may be newer than the stored ones."""
 
 
 def searches_for_game(machine: object) -> bool:
@@ -275,6 +277,7 @@ async def open_identity(
     known = known_cluster(storage)
     outcome = None
     has_joined = known is None
+    is_ticket_a_hint = not has_joined and not searches_for_game(start.machine)
     relay, is_relay_kept = await choose_relay(
         start.relay, start.ticket, storage, transport.transport, surroundings
     )
@@ -312,6 +315,7 @@ async def open_identity(
         start.relay.named,
         start.is_group,
         outcome if isinstance(outcome, Stayed) else None,
+        start.ticket.contacts if start.ticket and is_ticket_a_hint else (),
     )
 
 
@@ -388,6 +392,8 @@ async def _join(
     names = DnsCache(surroundings.resolve, surroundings.clock, allow_loopback=join_client.transport.is_on_loopback)
     ticket = await names.with_addresses(ticket)
     accepted = await join_client.join(ticket, known)
+    if accepted is known:  # no contact has responded, so the next start must try again
+        return accepted
     check_versions(join_client.request.versions, accepted.version, accepted.level)
     if known is not None and accepted.generation != known.generation:
         # The ticket is from another generation, with which this member's log may conflict. Take only what is

@@ -124,6 +124,8 @@ class PeerDirectory:
         self._introduced_at = -math.inf
         self._announced: dict[MemberId, MemberInfo] = {}
         """The addresses from which members of this member's `Group` last announced themselves, oldest first."""
+        self._ticket_addresses = {each.member: each.addresses for each in startup.contacts}
+        """Where the ticket says that members are. Known members are tried there until the leader is known."""
         self._announced_unknown: set[MemberId] = set()
         """The announced members that are accepted as peers until the leader is known, like those in `_introduced`.
 
@@ -145,6 +147,7 @@ class PeerDirectory:
         if merged.is_leader_listed:
             self._introduced.clear()
             self._announced_unknown.clear()
+            self._ticket_addresses.clear()
         members = merged.addresses
         just_departed = self._departures.update(cluster_info, self._members_seen, members) if cluster_info else ()
         self._members_seen, departed = members, self._departures.recent
@@ -278,7 +281,7 @@ class PeerDirectory:
 
     def _discovered_addresses(self, info: MemberInfo) -> Addresses:
         named = self.names.addresses_of(info.parsed_names())
-        return (*self.lan_addresses(info.member), *named)
+        return (*self.lan_addresses(info.member), *named, *self._ticket_addresses.get(info.member, ()))
 
     def names_of_missing(self) -> dict[MemberId, tuple[HostName, ...]]:
         """Return the DNS names of each disconnected member."""

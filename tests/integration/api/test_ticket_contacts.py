@@ -8,6 +8,7 @@ import trio
 
 from failover import Address, MemoryStorage, Stopped
 from failover.net.host_names import parse_claimed
+from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Contact, Ticket
 from failover.node.membership.peer_directory import NO_RESPONSE_S
 from tests.support.tiers import long
@@ -63,6 +64,52 @@ async def test_a_new_ticket_leads_a_returning_member_to_the_new_addresses(world,
         returned = await world.open(**options)
     await until(lambda: returned.member.status().host == ada.member.id)
     assert returned.member.id == ben.member.id
+
+
+async def test_a_later_ticket_of_the_same_invite_leads_from_a_follower_to_the_host(world):
+    storage = MemoryStorage()
+    ada = await world.open(create=True)
+    first = await ada.member.invite(uses=3)
+    others = [await world.open(ticket=first) for _ in range(2)]
+    ben = await world.open(storage=storage, ticket=first)
+    await trio.sleep(3)
+    await ben.close()
+    for number, each in enumerate((ada, *others)):
+        move(world, each, f"10.0.5.{number + 1}")
+        await trio.sleep(5)
+    follower = next(each.member for each in others if not each.member.is_host)
+    contacts = Ticket.parse(await follower.invite()).contacts[:1]
+    ticket = replace(Ticket.parse(first), contacts=contacts).text()
+    returned = await world.open(storage=storage, ticket=ticket, at=Address("10.0.6.6", 7))
+    await until(lambda: returned.member.status().host is not None)
+
+
+async def test_a_ticket_with_new_secrets_is_tried_again_after_a_failure(world, caplog):
+    storage = MemoryStorage()
+    ada = await world.open(create=True)
+    ben = await world.open(storage=storage, ticket=await ada.member.invite())
+    cyn = await world.open(ticket=await ada.member.invite())
+    await trio.sleep(3)
+    await ben.close()
+    for _ in range(SECRETS_MAX):
+        await (await world.open(ticket=await ada.member.invite())).member.leave()
+    ticket = await ada.member.invite()
+    offline = Address("10.0.6.6", 7)
+    world.air.blocked |= {frozenset((offline, each.address)) for each in (ada, cyn)}
+    await (await world.open(storage=storage, ticket=ticket, at=offline)).close()
+    assert "cannot use the ticket" in caplog.text
+    returned = await world.open(storage=storage, ticket=ticket)
+    await until(lambda: returned.member.status().host is not None)
+
+
+async def test_a_ticket_that_lists_only_later_members_gets_a_warning(world, caplog):
+    storage = MemoryStorage()
+    ada = await world.open(create=True)
+    await (await world.open(storage=storage, ticket=await ada.member.invite())).close()
+    cyn = await world.open(ticket=await ada.member.invite())
+    ticket = Ticket.parse(await cyn.member.invite())
+    await world.open(storage=storage, ticket=replace(ticket, contacts=ticket.contacts[:1]).text())
+    assert "ask an earlier member" in caplog.text
 
 
 async def test_a_joiner_behind_nat_keeps_using_the_address_that_has_admitted_it(world):
