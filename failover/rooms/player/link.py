@@ -343,9 +343,9 @@ class Link:
             self.intact_index = drop.index - 1
         self.on_misfit(
             WrongVersion(
-                f"The players' copies of the game differ, and the host's has dropped {', '.join(drop.paths)}. The "
-                "game from before that is among this computer's saved games. Install the same release on every "
-                "computer. Then continue that copy, or this one without those values."
+                f"Another release of the game has dropped {', '.join(drop.paths)}. The game from before that is "
+                "among this computer's saved games. Check that every computer has the same release. Then continue "
+                "that copy, or this one without those values."
             )
         )
 

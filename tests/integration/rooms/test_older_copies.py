@@ -269,7 +269,7 @@ async def drop_gold_without_ada(party, current, edited, **options):
 
 
 async def return_and_be_refused(party, game, ada, **options):
-    with pytest.raises(WrongVersion, match=r"the host's has dropped World\.gold"):
+    with pytest.raises(WrongVersion, match=r"release of the game has dropped World\.gold"):
         await resume(party, game, ada, **options)
 
 
@@ -333,7 +333,7 @@ async def test_a_player_who_rejoins_a_copy_without_a_field_can_continue_the_earl
         reason = await closing_reason(await resume(party, current, ada))
     except WrongVersion as error:
         reason = str(error)
-    assert "the host's has dropped World.gold" in reason
+    assert "release of the game has dropped World.gold" in reason
     await trio.sleep(5)
     later = await resume(party, current, ada)
     await later.room.send(current.run, "world.turn += 1")
