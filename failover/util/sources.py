@@ -41,6 +41,8 @@ class _Source(NamedTuple):
     """The name and the text of each assignment."""
     read_names: set[str]
     imports: list[_Import]
+    added_paths: list[str]
+    """The folder above the file's, and any that a string names, if a statement extends `sys.path`."""
 
 
 @cache  # the file may be edited while its old code is still running
@@ -79,25 +81,36 @@ def game_files(path: Path) -> list[Path]:
     with suppress(OSError, SyntaxError, ValueError):
         files = [path.resolve()]
         folder = files[0].parent
-        if any(folder.glob("*.dist-info")):  # the game's modules cannot be told from its libraries
+        if _has_libraries(folder):
             return []
+        top = folder
+        while (top.parent / "__init__.py").is_file() and top != top.parent:
+            top = top.parent
+        others: list[Path] = []
         for file in files:
-            for statement in _read(file).imports:
-                files += [each for each in _resolve(statement, file, folder) if each not in files]
+            source = _read(file)
+            others += [(file.parent / each).resolve() for each in source.added_paths]
+            roots = [folder, *(each for each in others if each.is_dir() and not _has_libraries(each))]
+            for statement in source.imports:
+                files += [each for each in _resolve(statement, file, top, roots) if each not in files]
         return files
     return []
 
 
-def _resolve(statement: _Import, importer: Path, folder: Path) -> Iterator[Path]:
-    """Yield the files that an import runs, if they are in `folder` or in the package that contains it."""
+def _has_libraries(folder: Path) -> bool:
+    """Return whether packages are installed in a folder, so that the game's modules cannot be told from them."""
+    return any(folder.glob("*.dist-info"))
+
+
+def _resolve(statement: _Import, importer: Path, top: Path, roots: list[Path]) -> list[Path]:
+    """Return the files that an import runs, if they are in the package `top` or in one of the folders `roots`."""
     if statement.level:
-        if statement.level <= len(importer.parents):
-            yield from _descend(importer.parents[statement.level - 1], statement.names)
-    elif statement.names[0] != "failover":
-        top = folder
-        while (top.parent / "__init__.py").is_file() and top != top.parent:
-            top = top.parent
-        yield from _descend(top.parent if statement.names[0] == top.name else folder, statement.names)
+        roots = list(importer.parents[statement.level - 1 : statement.level])
+    elif statement.names[0] == "failover":
+        return []
+    elif statement.names[0] == top.name:
+        roots = [top.parent]
+    return next(filter(None, (list(_descend(each, statement.names)) for each in roots)), [])
 
 
 def _descend(folder: Path, names: tuple[str, ...]) -> Iterator[Path]:
@@ -128,7 +141,7 @@ def _parse(text: str) -> _Source:
         first = decorators[0].lineno if decorators else node.lineno
         return "\n".join(lines[first - 1 : node.end_lineno])
 
-    source = _Source(text, [], [], set(), [])
+    source = _Source(text, [], [], set(), [], [])
     for node in ast.walk(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
             source.definitions.append(text_of(node, *node.decorator_list))
@@ -138,6 +151,10 @@ def _parse(text: str) -> _Source:
             source.assignments.extend((name, text_of(node)) for name in names)
         elif isinstance(node, ast.Name | ast.Attribute) and isinstance(node.ctx, ast.Load):
             source.read_names.add(node.id if isinstance(node, ast.Name) else node.attr)
+        elif isinstance(node, ast.Call) and _extends_path(node):
+            texts = [each.value for each in ast.walk(node) if isinstance(each, ast.Constant)]
+            paths = [each for each in texts if isinstance(each, str) and not Path(each).is_absolute()]
+            source.added_paths.extend(["..", *paths, *(f"../{each}" for each in paths if ".." not in each)])
         elif isinstance(node, ast.Import):
             source.imports.extend(_Import(0, tuple(each.name.split("."))) for each in node.names)
         elif isinstance(node, ast.ImportFrom):
@@ -145,3 +162,10 @@ def _parse(text: str) -> _Source:
             source.imports.extend(_Import(node.level, (*package, each.name)) for each in node.names)
             source.read_names.update(each.name for each in node.names)
     return source
+
+
+def _extends_path(call: ast.Call) -> bool:
+    match call.func:
+        case ast.Attribute(ast.Attribute(ast.Name("sys"), "path"), "insert" | "append"):
+            return True
+    return False

@@ -71,3 +71,26 @@ def test_a_source_that_cannot_be_read_or_told_from_the_libraries_is_unknown(tmp_
     assert file_digest(install(tmp_path / "broken", "return 5", "return )")) == b""
     (tmp_path / "vendored" / "trio-1.dist-info").mkdir(parents=True)
     assert file_digest(install(tmp_path / "vendored")) == b""
+
+
+@pytest.mark.parametrize(
+    "server",
+    [
+        "sys.path.insert(0, str(Path(__file__).parents[1]))\nfrom common import rules",
+        "sys.path.append(os.path.join(ROOT, 'common'))\nimport rules",
+        "sys.path.append('../common')\nimport rules",
+    ],
+)
+def test_rules_in_a_sibling_folder_count_if_the_script_extends_its_path(tmp_path, server):
+    for name in ("server", "common"):
+        (tmp_path / name).mkdir()
+    script = tmp_path / "server" / "main.py"
+    script.write_text(server)
+    alone = tmp_path / "alone" / "main.py"
+    alone.parent.mkdir()
+    alone.write_text("from common import rules")
+    digests = []
+    for stones in (1, 2):
+        (tmp_path / "common" / "rules.py").write_text(f"def take():\n    return {stones}\n")
+        digests.append((file_digest(script), file_digest(alone)))
+    assert [before == after for before, after in zip(*digests, strict=True)] == [False, True]
