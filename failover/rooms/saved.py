@@ -152,6 +152,10 @@ class Summary:
         """Whether `keys` shows which tickets lead to the room. Older summaries have only a code."""
         return any(key.startswith(TICKET_PREFIX) for key in self.keys)
 
+    def describe(self, noun: str) -> str:
+        """Name the room in a message."""
+        return f"{self.name}'s saved {noun} {self.code}".strip()
+
     def with_keys(self, *keys: str) -> Summary:
         """Return the summary with more keys. Empty ones are skipped."""
         return replace(self, keys=self.keys | {key for key in keys if key})

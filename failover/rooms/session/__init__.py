@@ -9,6 +9,8 @@
     saved_check.py   checks that the rules can continue a saved room
     save_slot.py     keeps the saved room's summary up to date
     departure.py     decides whether to keep the seat, and leaves
+    opened.py        the result of the next two
+    replacement.py   takes over the seat of a saved room that cannot be opened
     arrival.py       chooses between a saved room and a new one
     way_back.py      searches for the live game while the room is open
     session.py       runs, reopens and closes the member

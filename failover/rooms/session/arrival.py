@@ -2,14 +2,13 @@
 
 A seat belongs to the key in a storage file, so finding the right file is what gives a player their seat back. A
 saved room opens without waiting for the network, and `way_back` then finds the game that the player has asked for.
-If that file is damaged, missing or a copy, a new member takes over its seat in the running game; see `salvage`.
+If that file is unusable, a new member takes over its seat in the running game; see `replacement`.
 """
 
 from collections.abc import Collection
 from contextlib import AsyncExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
 
 import trio
 
@@ -24,12 +23,12 @@ from failover import (
     StorageCorrupt,
     StorageInUse,
     StorageMissing,
+    WrongVersion,
 )
 from failover.encoding.displayed_text import displayed_name
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import renew_ticket
 from failover.rooms import codes, progress_mark, salvage, saved
-from failover.rooms.events import MoveRejected
 from failover.rooms.player.link import Link
 from failover.rooms.protocol.versions import CHANGES_VERSION, OWN_SERVER_SUFFIX
 from failover.rooms.protocol.view import RoomView
@@ -37,25 +36,14 @@ from failover.rooms.saved import SavedRoom, Summary
 from failover.rooms.session.departure import leave
 from failover.rooms.session.edits import Resumption, types_digest
 from failover.rooms.session.members import open_room_member
+from failover.rooms.session.opened import Opened
 from failover.rooms.session.options import RoomOptions
+from failover.rooms.session.replacement import Replacement
 from failover.rooms.session.save_slot import SaveSlot
 from failover.rooms.session.saved_check import check_saved
 
 SECOND_ATTEMPT_WITHIN_S = 20.0
 """A join that takes longer to fail has reached the game, so other contacts would not help."""
-NEW_COPY = "You now have a new copy from the other players."
-USED_KEY = "A saved game can get its seat back only once. Ask the owner to remove your old seat, and join again."
-
-
-class Opened(NamedTuple):
-    """An open member, and the saved room on which it runs."""
-
-    member: Member[RoomView]
-    slot: SaveSlot
-    was_saved: bool
-    ticket: str | None
-    """The ticket that the player has typed, or that the code has been exchanged for."""
-    resumption: Resumption | None = None
 
 
 class Arrival:
@@ -74,6 +62,7 @@ class Arrival:
         self._noun = options.schema.noun
         self._link = link
         self._game = type(options.schema.game)
+        self._replacement = Replacement(options, link, self._join_as_newcomer, self._resume)
 
     async def open(self) -> Opened:
         """Resume, join or create the room."""
@@ -149,9 +138,9 @@ class Arrival:
                 pass  # an unfinished join or rejoin was refused, which a new key may not be
             except BadTicket:
                 pass  # the ticket is for another room
-            except (StorageCorrupt, StorageCopied) as error:
-                if is_target:
-                    return await self._replace(path, summary, ticket, type(error))
+            except (StorageCorrupt, StorageCopied, WrongVersion) as error:
+                if is_target or isinstance(error, WrongVersion):
+                    return await self._replacement.open(path, summary, ticket, error)
             except StorageInUse:
                 if is_target:
                     raise
@@ -159,7 +148,7 @@ class Arrival:
         if lost is not None and (left_over := saved.read_summary(lost)) is not None:
             is_own = codes.is_same_name(left_over.name, self._options.name)
             if is_own and left_over.private_key and not left_over.is_damaged:
-                return await self._replace(lost, left_over, ticket, StorageMissing)
+                return await self._replacement.open_damaged(lost, left_over, ticket, StorageMissing)
         try:
             return await self._join_as_newcomer(ticket)
         except NotAdmitted as error:
@@ -173,83 +162,8 @@ class Arrival:
     async def _open_or_replace(self, path: Path, summary: Summary, code: str) -> Opened:
         try:
             return await self._open_saved(path, summary, None)
-        except (StorageCorrupt, StorageCopied) as error:
-            return await self._replace(path, summary, code, type(error))
-
-    async def _replace(self, path: Path, summary: Summary, code: str, fault: type[FailoverError]) -> Opened:
-        """Join the game to which a code or ticket leads, in the seat of a saved room whose file is unusable."""
-        if fault is StorageCopied:
-            return await self._replace_copy(path, summary, code)
-        room = _describe(summary, self._noun)
-        if fault is StorageMissing:
-            problem = f"{room} has lost its file, {path}."
-        else:
-            problem = f"{room} is damaged. Its file is kept as {path}."
-            if progress_mark.is_rolled_back(path):
-                problem += " An earlier copy, without the latest moves, is among all saved games."
-        if summary.has_peers is False:
-            raise fault(f"{problem} No other computer has a copy of this game.")
-        opened = await self._reclaim(path, summary, code, fault, problem)
-        self._announce(f"{problem} {NEW_COPY}")
-        return opened
-
-    async def _replace_copy(self, path: Path, summary: Summary, code: str) -> Opened:
-        """A backup of a game of one may predate its other players, so it opens only if they are not found."""
-        archive = None
-        if not summary.is_copy_archived:
-            with salvage.open_duplicate(path) as storage:
-                archive = saved.keep_earlier(storage, path, summary, self._options.surroundings.entropy)
-            summary = replace(summary, is_copy_archived=True)
-            saved.write_summary(path, summary)
-        room = _describe(summary, self._noun)
-        problem = (
-            f"{room} is a copy or an old backup, and can be continued as a separate game from all saved games. If "
-            f"it was only moved to another drive and back, open it once on that drive, by setting "
-            f"{saved.FOLDER_VARIABLE}. Its file is kept as {path}."
-        )
-        try:
-            opened = await self._reclaim(path, summary, code, StorageCopied, problem)
-            outcome = f"is now among all saved games. {NEW_COPY}"
-        except StorageCopied:
-            if archive is None or summary.has_peers is not False:
-                raise
-            saved.set_left(path, True)  # its code still leads to it, and so to the seat
-            opened = await self._resume(SavedRoom(archive.path, summary.name, summary.players, "", 0.0))
-            outcome = "continues as a separate game, with a new code."
-        self._announce(f"{room} was a copy or an old backup, which {outcome}")
-        return opened
-
-    async def _reclaim(
-        self, path: Path, summary: Summary, code: str, fault: type[FailoverError], problem: str
-    ) -> Opened:
-        """Join with the unusable room's key as proof of the seat. Raise `fault` if that cannot be tried."""
-        key = bytes.fromhex(summary.private_key) or salvage.find_private_key(path)
-        if not key or not summary.identifies_room or summary.is_damaged:
-            saved.write_summary(path, replace(summary, is_damaged=True))
-            raise fault(
-                f"{problem} To join as a new player, enter the game's code. If the game is full, ask its owner to "
-                "remove your old seat first."
-            )
-        try:
-            ticket = code if codes.is_ticket(code) else await self._look_up(code, {})
-            if codes.key_of(ticket) not in summary.keys:  # another game must not learn the key
-                raise failover.Unreachable("the code now leads to another game")
-            self._link.former_key = key
-            opened = await self._join_as_newcomer(ticket)
-        except failover.Unreachable as error:
-            raise fault(
-                f"{problem} To get your seat back, ask another player to open the game, and to continue without "
-                "you if it is paused. Then enter the code that their screen shows."
-            ) from error
-        except NotAdmitted as error:
-            advice = USED_KEY if str(error).endswith(("is full.", "has already started.")) else ""
-            raise NotAdmitted(f"{problem} {error} {advice}".rstrip()) from error
-        saved.write_summary(path, replace(summary, private_key=key.hex()))  # `WayBack` finds the room by this
-        opened.slot.update(summary.keys)
-        return opened
-
-    def _announce(self, notice: str) -> None:
-        self._link.notifier.announce(MoveRejected("rejoin", notice))
+        except (StorageCorrupt, StorageCopied, WrongVersion) as error:
+            return await self._replacement.open(path, summary, code, error)
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S
@@ -291,9 +205,9 @@ class Arrival:
         return Opened(member, self._new_slot(member, path, summary, ticket), was_saved=False, ticket=ticket)
 
     async def _open_saved(self, path: Path, summary: Summary, ticket: str | None) -> Opened:
-        room = _describe(summary, self._noun)
+        room = summary.describe(self._noun)
         if summary.version > self._game.version:
-            raise failover.WrongVersion(
+            raise WrongVersion(
                 f"{room} was last played with version {summary.version} of the game, but this is version "
                 f"{self._game.version}. Update the game to resume it."
             )
@@ -351,10 +265,6 @@ class Arrival:
         summary = replace(summary, types=types_digest(self._options.schema) or summary.types)
         summary = summary.with_keys(codes.key_of(ticket or ""))
         return SaveSlot(path, summary, self._link, self._options)
-
-
-def _describe(summary: Summary, noun: str) -> str:
-    return f"{summary.name}'s saved {noun} {summary.code}".strip()
 
 
 def _newcomer_name(typed: object) -> str:

@@ -10,7 +10,7 @@ from failover.node.recovery.forks.game_search import POLL_S, GameSearch, code_of
 from failover.rooms import codes, saved
 from failover.rooms.player.link import Link, LinkState
 from failover.rooms.protocol.view import RoomView
-from failover.rooms.session.arrival import Opened
+from failover.rooms.session.opened import Opened
 from failover.rooms.session.options import RoomOptions
 from failover.state.application import member_with_key
 

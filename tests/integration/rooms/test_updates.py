@@ -285,3 +285,24 @@ async def test_a_refused_joiner_learns_who_must_update(party):
         await party.open(newer, "Cyn", first.room.ticket)
     with pytest.raises(NotAdmitted, match=r"version 2 of the game, and you have 1. You must update"):
         await party.open(OpenDiary, "Cyn", second.room.ticket)
+
+
+@pytest.mark.parametrize("version", [1, 2])
+@pytest.mark.parametrize("invitation", ["code", "ticket"])
+async def test_a_save_that_an_update_cannot_read_gives_way_to_the_running_game(party, version, invitation):
+    ada, ben = await play(party, ("Ada", "Ben"))
+    ada = await reopen(party, Migrated, ada)
+    if ada.room.is_paused:
+        await ada.room.prompt.find("alone").choose()
+    await ada.until(lambda room: room.ticket)
+    updated = type("Updated", (Unfit,), {"version": version})
+    if version == 1:  # only the running game's version admits him
+        with pytest.raises(WrongVersion, match="unchanged"):
+            await party.open(updated, "Ben", getattr(ada.room, invitation))
+        assert (await reopen(party, Rules, ben, "Ben")).room.view.total == 3
+        return
+    with pytest.raises(WrongVersion, match="enter their code"):
+        await reopen(party, updated, ben, "Ben")
+    ben = await party.open(updated, "Ben", getattr(ada.room, invitation))
+    assert (ben.room.seat, ben.room.view.totals) == (1, [3])
+    assert "Ben" in [each.name for each in saved_rooms(Rules, given_up=True)]
