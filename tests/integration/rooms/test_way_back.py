@@ -568,7 +568,7 @@ async def test_a_player_who_joins_a_forged_game_brings_it_no_secret_and_no_other
 async def test_a_name_reclaims_no_seat(party):
     ada, ben = await party.match(Evening, TWO)
     await ben.close()
-    saved("Ben")[0].path.unlink()
+    saved("Ben")[0].delete()
     assert (await party.open(Evening, "Ben", ada.room.code)).room.seat == 2
 
 
