@@ -111,8 +111,9 @@ class Readiness:
                         self._remember_opened(sealed, is_from_peer=False)
                         return process.loss
                 await process.check(sealed, is_from_peer=saved.is_from_peer, is_droppable=True)
-                if process.misfit:
-                    raise WrongVersion(process.misfit)
+                if misfit := process.misfit:
+                    process.misfit = ""  # the running game, which may be joined instead, has another world
+                    raise WrongVersion(misfit)
                 if not process.is_over:
                     return process.loss
         if is_older:
