@@ -192,7 +192,7 @@ class RulesDiffer:
     def __str__(self) -> str:
         return (
             f"{self.name}'s copy of the game differs from {self.host_name}'s, so the rules may change if the host "
-            "does. Install the same release on every computer."
+            "does. Install the same release on every computer, and restart the game."
         )
 
 

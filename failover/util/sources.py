@@ -12,6 +12,7 @@ import ast
 import hashlib
 import json
 import os
+import re
 import sys
 import warnings
 from collections.abc import Iterator
@@ -102,14 +103,31 @@ def _has_libraries(folder: Path) -> bool:
     return any(folder.glob("*.dist-info"))
 
 
+def _is_sibling(name: str, package: Path) -> bool:
+    """Return whether a module beside the game's package is the game's too, as opposed to an installed library."""
+    installed = _installed_together(package.parent)
+    return not installed or any({name, package.name} <= each for each in installed)
+
+
+@cache
+def _installed_together(folder: Path) -> list[set[str]]:
+    """Return the top-level modules of each distribution in a folder."""
+    return [
+        {re.split(r"[/.,]", line)[0] for line in record.read_text("utf-8").splitlines()}
+        for record in folder.glob("*.dist-info/RECORD")
+    ]
+
+
 def _resolve(statement: _Import, importer: Path, top: Path, roots: list[Path]) -> list[Path]:
-    """Return the files that an import runs, if they are in the package `top` or in one of the folders `roots`."""
+    """Return the files that an import runs, if they are in one of the folders `roots`, or belong with `top`."""
     if statement.level:
         roots = list(importer.parents[statement.level - 1 : statement.level])
     elif statement.names[0] == "failover":
         return []
     elif statement.names[0] == top.name:
         roots = [top.parent]
+    elif (top / "__init__.py").is_file() and _is_sibling(statement.names[0], top):
+        roots = [*roots, top.parent]
     return next(filter(None, (list(_descend(each, statement.names)) for each in roots)), [])
 
 

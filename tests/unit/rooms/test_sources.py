@@ -56,14 +56,19 @@ def test_the_name_of_the_file_and_a_copy_of_the_library_beside_it_are_no_differe
 
 
 def test_an_installed_package_has_the_digest_of_its_checkout(tmp_path):
-    (tmp_path / "site-packages" / "game-1.dist-info").mkdir(parents=True)
+    for name, files in (("game", GAME), ("library", ["library.py"])):
+        (tmp_path / "site-packages" / f"{name}-1.dist-info").mkdir(parents=True)
+        (tmp_path / "site-packages" / f"{name}-1.dist-info" / "RECORD").write_text(",,\n".join(files))
+    (tmp_path / "site-packages" / "library.py").write_text("def helper():\n    pass\n")
     digests = []
     for folder in ("checkout", "site-packages"):
-        install(tmp_path / folder, "from .dice", "import scoring\nfrom .dice")
+        install(tmp_path / folder, "from .dice", "import library, scoring\nfrom .dice")
         digests.append(file_digest(tmp_path / folder / "engine" / "combat.py"))
     assert digests[0] == digests[1] != b""
-    (tmp_path / "checkout" / "engine" / "dice.py").write_text("def roll():\n    return 1\n")
-    assert file_digest(tmp_path / "checkout" / "engine" / "combat.py") != digests[0]
+    for edited in ("engine/dice.py", "scoring.py"):
+        (tmp_path / "checkout" / edited).write_text("def roll():\n    return 1\n")
+        digests.append(file_digest(tmp_path / "checkout" / "engine" / "combat.py"))
+    assert len(set(digests)) == 3
 
 
 def test_a_source_that_cannot_be_read_or_told_from_the_libraries_is_unknown(tmp_path):
