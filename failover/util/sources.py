@@ -1,8 +1,8 @@
 """Computes the digest by which two computers compare their copies of a game's rules or of its server script.
 
 The digest covers the whole text of one file. Of the game's other modules that it imports, directly or not, it
-covers the functions, the classes, and the variables that any of these files reads. The other variables are left
-out, because a module can also hold a player's own settings.
+covers everything but the variables that none of these files reads, because a module can also hold a player's own
+settings.
 
 Equal copies must never differ, so the digest depends only on the text: not on the Python version, the line
 endings, the names of files, or which modules happen to be loaded. An empty digest stands for an unknown source.
@@ -26,6 +26,8 @@ from typing import NamedTuple
 DIGEST_SIZE = 7
 PACKED_DIGESTS = "failover-sources.json"
 """The file in a packed game that holds the digest of each module, in place of the source."""
+_DEFINITION = ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef
+_ASSIGNMENT = ast.Assign | ast.AnnAssign | ast.AugAssign
 
 
 class _Import(NamedTuple):
@@ -37,7 +39,7 @@ class _Import(NamedTuple):
 class _Source(NamedTuple):
     text: str
     definitions: list[str]
-    """The text of each function and class."""
+    """The text of each function and class, and of the top-level statements that are not assignments."""
     assignments: list[tuple[str, str]]
     """The name and the text of each assignment."""
     read_names: set[str]
@@ -160,10 +162,11 @@ def _parse(text: str) -> _Source:
         return "\n".join(lines[first - 1 : node.end_lineno])
 
     source = _Source(text, [], [], set(), [], [])
+    source.definitions.extend(text_of(each) for each in tree.body if _has_effect(each))
     for node in ast.walk(tree):
-        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef):
+        if isinstance(node, _DEFINITION):
             source.definitions.append(text_of(node, *node.decorator_list))
-        elif isinstance(node, ast.Assign | ast.AnnAssign | ast.AugAssign):
+        elif isinstance(node, _ASSIGNMENT):
             targets = node.targets if isinstance(node, ast.Assign) else [node.target]
             names = {each.id for target in targets for each in ast.walk(target) if isinstance(each, ast.Name)}
             source.assignments.extend((name, text_of(node)) for name in names)
@@ -180,6 +183,14 @@ def _parse(text: str) -> _Source:
             source.imports.extend(_Import(node.level, (*package, each.name)) for each in node.names)
             source.read_names.update(each.name for each in node.names)
     return source
+
+
+def _has_effect(statement: ast.stmt) -> bool:
+    """Return whether importing a module runs this statement, other than to define or assign a name."""
+    match statement:
+        case ast.Expr(ast.Constant()) | ast.If(ast.Compare(ast.Name("__name__"))):
+            return False
+    return not isinstance(statement, _DEFINITION | _ASSIGNMENT)
 
 
 def _extends_path(call: ast.Call) -> bool:

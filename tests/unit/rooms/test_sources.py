@@ -45,7 +45,7 @@ def test_line_endings_and_a_byte_order_mark_are_no_difference(tmp_path, original
 
 
 def test_the_digest_is_the_same_on_every_system_and_python(original):
-    assert original.hex() == "930bc39a1df7a2"
+    assert original.hex() == "8cfdb8d7472663"
 
 
 def test_the_name_of_the_file_and_a_copy_of_the_library_beside_it_are_no_difference(tmp_path):
@@ -99,3 +99,22 @@ def test_rules_in_a_sibling_folder_count_if_the_script_extends_its_path(tmp_path
         (tmp_path / "common" / "rules.py").write_text(f"def take():\n    return {stones}\n")
         digests.append((file_digest(script), file_digest(alone)))
     assert [before == after for before, after in zip(*digests, strict=True)] == [False, True]
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_difference"),
+    [
+        ("card('axe', {})", True),
+        ("for _ in range({}):\n    DECK.append(0)", True),
+        ("from decks import D{} as DECK", True),
+        ("'Version {}.'", False),
+        ("if __name__ == '__main__':\n    print({})", False),
+    ],
+)
+def test_a_statement_counts_if_importing_its_module_runs_it(tmp_path, statement, is_difference):
+    (tmp_path / "rules.py").write_text("import cards")
+    digests = set()
+    for number in (1, 2):
+        (tmp_path / "cards.py").write_text(statement.format(number))
+        digests.add(file_digest(tmp_path / "rules.py"))
+    assert len(digests) == 1 + is_difference
