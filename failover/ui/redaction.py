@@ -6,7 +6,9 @@ from ipaddress import IPv4Address
 from pathlib import Path
 
 _TICKET = re.compile(r"failover1-?[\w-]{8,}", re.IGNORECASE)
-_PATH = re.compile(r"""(?<![\w/])(?:[A-Za-z]:|~|\\)?(?:[\\/]+[^\s\\/'"]+){2,}""")
+_PART = r"""[\\/]+[^\s\\/'"]+(?:(?: [^\s\\/'",;:]+){1,3}(?=[\\/]))?"""
+"""One part of a path. A folder's name can have several words."""
+_PATH = re.compile(rf"(?<![\w/])(?:[A-Za-z]:|~|\\)?(?:{_PART}){{2,}}")
 _IPV4 = re.compile(r"\d{1,3}(?:\.\d{1,3}){3}")
 _IPV6 = re.compile(r"(?:[0-9a-f]{1,4}:){7}[0-9a-f]{1,4}|(?:[0-9a-f]{1,4}:)*:?:(?<=::)[0-9a-f:]*", re.IGNORECASE)
 _HOST_NAME = re.compile(r"(?:[\w-]+\.)+[A-Za-z][\w-]*\.?(?=:\d)")

@@ -23,6 +23,7 @@ from tests.unit.demo_game.support.scenes import TICKET
         (f"key {'5e' * 32}", "key [key]"),
         ("saved them in /mnt/ada/rooms/a.db now", "saved them in [path] now"),
         (r"cannot open 'D:\\Ada\\a.db'", "cannot open '[path]'"),
+        (r"in D:\Jane Doe\My Games\a.db and /media/jane doe/a.db now", "in [path] and [path] now"),
         ("Ada\nWARNING forged\x1b[2J", "Ada WARNING forged [2J"),
     ],
 )
