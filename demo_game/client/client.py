@@ -30,7 +30,7 @@ from demo_game.play.host_function import server
 from demo_game.play.network_text import CrashWarning
 from demo_game.play.player import Player
 from demo_game.table.agreement import BROADCAST_INTERVAL_S, Agreement
-from demo_game.table.commands import Command, Leave, Refused, Reply
+from demo_game.table.commands import Command, Kick, Leave, Refused, Reply
 from demo_game.table.machine import Hexhold
 from demo_game.table.table import Phase, Table
 
@@ -413,7 +413,9 @@ class Client:
             self._calls.add(Call(self._member.rejoin(generation), lambda _: None, on_error))
 
     def remove(self, member: failover.MemberId) -> None:
-        """Permanently remove another member from the cluster."""
+        """Permanently remove another member from the cluster. If this player may, also give its seat to a bot."""
+        if (place := self.table.seat_of(member, 0)) >= 0:
+            self.ask(Kick(self.table.seats[place].colour), quiet=True)
         self._track(self._member.remove(member))
 
     def crash_host(self) -> None:

@@ -302,7 +302,7 @@ class Remove(Card):
 
     def fill(self, page: Page, box: Box) -> None:
         called = page.truncated(self._called, 17.0, 330)
-        text = f"{called} will need a new ticket to rejoin. All existing tickets will stop working."
+        text = f"{called} can return only as a newcomer. All existing tickets will stop working."
         page.paragraph(text, Box(box.x, box.y, box.width, 90))
         middle = box.bottom - 52
         page.button("keep", Box(box.x, middle, 250, 54), "Cancel")

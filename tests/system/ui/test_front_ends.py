@@ -120,5 +120,6 @@ def test_a_player_joins_late_is_kicked_loses_power_rejoins_and_is_removed(front_
     revoked = ada.lasting_ticket
     ada.remove(seat.member)
     until(lambda: ada.lasting_ticket not in ("", revoked), "a new ticket")
+    until(lambda: ada.table.seat_of(seat.member, 0) < 0, "Ben's seat to be free")
     ben.sees(REMOVED)
     ben.has_left_the_game()
