@@ -40,7 +40,6 @@ class Console:
         self.transcript = Transcript(has_host_events=isinstance(game, Hosting))
         self.transcript.has_keyboard = keyboard.shared is None
         self._update_at: float | None = None
-        self._ask_at = time.monotonic() + 2 * HOLD_S
         self._lines: list[str] = []
         self._has_reader = False
         self.has_input_ended = False
@@ -74,21 +73,6 @@ class Console:
                     return None
                 changed = self._changed
             await changed
-
-    def ask_for_command(self, *, is_due: bool) -> None:
-        """Wait for a line, where the keyboard cannot be read in the background.
-
-        Nothing is printed during the read, so the choices and the last command's effect must come first.
-        """
-        if is_due and time.monotonic() < self._ask_at:
-            return
-        if is_due:
-            try:
-                line = keyboard.ask("Type a command, or press Enter to refresh: ")
-            except EOFError:
-                line = None
-            self._on_line(line)
-        self._ask_at = time.monotonic() + 2 * HOLD_S
 
     def _print_changes(self, events: Sequence[object] = ()) -> None:
         with self.lock:
@@ -237,6 +221,8 @@ class Keyboard:
         self._thread: threading.Thread
         self._has_ended = False
         self._debugger: _DebuggerInput | None = None
+        self._idle_receiver: Callable[[str | None], None] | None = None
+        self._ask_at: float | None = None
 
     def ask(self, question: str) -> str:
         """Print a question, and wait for the answer. Raise EOFError at the end of the input."""
@@ -258,7 +244,9 @@ class Keyboard:
     def send_lines_to(self, receiver: Callable[[str | None], None]) -> None:
         """Pass each further line to `receiver`, and then None."""
         if is_in_idle():
-            write("IDLE cannot read what you type during the game. To use commands, run the game in a terminal.")
+            if self._idle_receiver is None:
+                write("IDLE cannot read what you type unless you are asked to. For more, use a terminal.")
+            self._idle_receiver = receiver
             return
         is_started = self._receiver is not None
         self._receiver = receiver
@@ -269,6 +257,20 @@ class Keyboard:
                 sys.stdin = self._debugger = _DebuggerInput(sys.stdin)
             self._thread = threading.Thread(target=self._run, name="failover keyboard", daemon=True)
             self._thread.start()
+
+    def ask_in_idle(self, prompt: Prompt[Any] | None, *, has_choices: bool) -> None:
+        """In IDLE, wait for a line if the player has to choose, and no countdown runs. Call this regularly.
+
+        Nothing is printed during the read, so the choices and the last command's effect must come first.
+        """
+        if self._idle_receiver is None or not has_choices or (prompt and prompt.seconds_left is not None):
+            self._ask_at = None
+        elif self._ask_at is None:
+            self._ask_at = time.monotonic() + 2 * HOLD_S
+        elif time.monotonic() >= self._ask_at:
+            self._ask_at = None
+            write("Type a command, or press Enter to see what has happened: ", end="")
+            self._idle_receiver(self._read(None))
 
     def on_interrupt(self) -> None:
         """Recover from Ctrl+C. On Windows, it also ends the thread's read, as if the input had ended."""

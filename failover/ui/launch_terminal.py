@@ -103,8 +103,7 @@ class TerminalScreens:
         if isinstance(intermission, Lobby) and not is_running and intermission.match != self._lobby_match:
             self._lobby_match = intermission.match
             write("Until the match starts, you can type /players, /ticket and /quit. The owner can /kick NAME.")
-        if is_in_idle():
-            self._console.ask_for_command(is_due=intermission is not None and is_asking and not is_running)
+        keyboard.ask_in_idle(self._console.transcript.prompt, has_choices=is_asking and not is_running)
         if self._console.has_input_ended and (self.is_interactive or is_asking or (client and client.offer)):
             return False
         if not self._hosting.is_closed or is_running:

@@ -193,6 +193,7 @@ def _wait_for_server(model: StartModel) -> OpenGame | None:
     while (opened := model.poll()) is None and model.progress:
         for text in transcript.follow_prompt(model.prompt, time.monotonic()):
             write(text)
+        keyboard.ask_in_idle(transcript.prompt, has_choices=bool(transcript.prompt and transcript.prompt.choices))
         if line := None if lines.empty() else lines.get():
             choice = transcript.prompt and transcript.prompt.find(line.lower().removeprefix("/"))
             if choice:

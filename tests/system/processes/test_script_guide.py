@@ -3,6 +3,7 @@
 import re
 import socket
 import sys
+from functools import partial
 
 import pytest
 
@@ -307,3 +308,26 @@ def test_idle_has_no_first_lobby_and_asks_for_the_commands_of_a_rematch(tmp_path
         ada.expect("(?s)Ada wins.*Type a command")
         ada.type("/again")
         wait_for(lambda: ada.type("/start") or ada.output.count("in a new world") > 1, lambda: ada.output)
+
+
+def test_idle_asks_whether_to_continue_alone_and_whether_to_reopen_a_client(tmp_path):
+    script = write_script(tmp_path, ATTACH, SERVE)
+    (tmp_path / "client.py").write_text("raise SystemExit(3)")
+    options = {"server": str(script), "client": ["client.py", "{port}"]}
+    launch = f"import failover.ui\nfailover.ui.launch('idle', **{options!r})"
+    (tmp_path / "play.py").write_text(WITHOUT_TOOLKITS + IDLE + launch)
+    play = partial(Program, sys.executable, tmp_path / "play.py")
+    with play() as ada, play() as ben:
+        ada.type("Ada", "")
+        ben.type("Ben", ada.expect(r"Code: (\S+)\n")[1])
+        ben.expect("(?s)Type /reopen.*Type a command")
+        ada.expect("Type a command")
+        ada.type("/quit")
+        ada.finish()
+        ben.type("/quit")
+        ben.finish()
+    with play() as ada:
+        ada.type("Ada", "")
+        ada.expect("(?s)Type /alone.*Type a command")
+        ada.type("/alone")
+        ada.expect("Ada is the host")
