@@ -453,9 +453,9 @@ class _Toolkit:
             )
         x, y, width, height = item.rect
         place = (left + x, top - y - height, width, height)
-        if item.radius < 1:
-            return pyglet.shapes.Rectangle(*place, item.color, batch=self._batch, group=group)
         radius = min(item.radius, width / 2, height / 2)
+        if radius < 2:  # pyglet would divide a smaller corner into zero segments, and fail
+            return pyglet.shapes.Rectangle(*place, item.color, batch=self._batch, group=group)
         return pyglet.shapes.RoundedRectangle(*place, radius, color=item.color, batch=self._batch, group=group)
 
     def _compute_width(self, text: str, size: int, is_bold: bool) -> float:

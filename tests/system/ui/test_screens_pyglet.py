@@ -186,3 +186,20 @@ def test_a_tryout_shows_whose_window_it_is(run):
                 assert text_of(overlay._view).startswith("You: Ben ")
                 assert window.caption == title
     """)
+
+
+def test_an_empty_field_can_be_selected(run):
+    run("""
+        def select_and_draw(view, *arguments):
+            StartView.update = update
+            view._model.name = ""
+            view.on_key("select all")
+            cards = update(view, *arguments)
+            view.on_text("Ada")
+            view._model.host()
+            return cards
+
+        update, StartView.update = StartView.update, select_and_draw
+        with start_screen(CountTogether, bind="127.0.0.1") as room:
+            assert room.player.name == "Ada"
+    """)
