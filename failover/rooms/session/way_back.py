@@ -65,7 +65,8 @@ class WayBack:
             return
         for path in self._slot.path.parent.glob("*.json"):
             summary = saved.read_summary(path)
-            if summary is not None and summary.private_key == key.hex():
+            # A resumed archive has the same key, but is another room.
+            if summary is not None and summary.private_key == key.hex() and summary.keys & self._slot.summary.keys:
                 saved.write_summary(path, replace(summary, is_damaged=True))
         with suppress(FailoverError):  # the next opening tries again
             with suppress(Refused):  # it has already been removed
