@@ -25,7 +25,7 @@ from failover import (
     WrongVersion,
 )
 from failover.node.member_internals import MemberInternals
-from failover.rooms.events import MovesDiscarded, PlayerRefused, RoomClosed
+from failover.rooms.events import MoveRejected, MovesDiscarded, PlayerRefused, RoomClosed
 from failover.rooms.game import InvalidMove, Player
 from failover.rooms.player.connectivity import Connectivity
 from failover.rooms.player.copies import Copies
@@ -60,6 +60,10 @@ REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
 ABSENCE_WAIT_S = 8.0
 """The host needs three seconds to notice a crash, and may have to be elected first."""
+SEAT_NOT_FOUND = (
+    "You are joining as a new player, because that saved game no longer leads to a seat. It can get one back only "
+    "once."
+)
 SEAT_IN_USE = "Your seat is in use, from another copy of this saved game. Play there, or close that game first."
 HOST_CANNOT_RECLAIM = (
     "Your saved game is unusable, and the host's copy of the game is too old to give your seat back. Ask the host "
@@ -264,9 +268,11 @@ class Link:
                 self.on_misfit(NotAdmitted(SEAT_IN_USE))
                 return False
             outcome = await send_command(member, Reclaim(self.former_key))
-            if outcome.error and member.state.room.find(self.id) is None:
-                self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
-                return False
+            if member.state.room.find(self.id) is None:
+                if outcome.error:
+                    self.on_misfit(NotAdmitted(HOST_CANNOT_RECLAIM))
+                    return False
+                self.notifier.announce(MoveRejected("rejoin", SEAT_NOT_FOUND))
         while True:
             outcome = await send_command(member, Tick() if self._plays else WatcherTick())
             if member.state.room.is_legacy:

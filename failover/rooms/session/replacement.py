@@ -100,8 +100,8 @@ class Replacement:
         if self._options.code is None:
             raise WrongVersion(f"{misfit} If the others are playing this release, enter their code.") from None
         try:
-            opened = await self._reclaim(path, summary, code, WrongVersion, "")
-        except WrongVersion, NotAdmitted:
+            opened = await self._reclaim(path, summary, code, WrongVersion, str(misfit))
+        except NotAdmitted:
             raise misfit from None
         saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)
         room = summary.describe(self._noun)

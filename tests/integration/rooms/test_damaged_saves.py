@@ -304,19 +304,27 @@ async def test_a_backup_from_before_a_friend_joined_leads_to_the_running_game(pa
         await trio.sleep(3)
     ada = await party.open(game, "Ada", code)
     assert ada.room.seat == 0 and "Ada: more gold" in ada.room.view.lines
+    await trio.sleep(3)
+    assert [each.name for each in saved_rooms(game)].count("Ada") == 1 + is_ben_late, "the separate game stays"
 
 
-async def test_a_backup_that_has_already_got_its_seat_back_says_what_to_do(party):
-    ada, _, save = await match_without_ben(party)
+@pytest.mark.parametrize("game", [FullDiary, OpenDiary])
+async def test_a_backup_that_has_already_got_its_seat_back_says_so(party, game):
+    ada, _, save = await match_without_ben(party, game)
     restore = back_up(save)
     restore_to_new_files(save)
-    ben = await party.open(FullDiary, "Ben", save)
+    ben = await party.open(game, "Ben", save)
+    assert not any("new player" in each.reason for each in ben.seen(MoveRejected))
     await ada.until(lambda room: room.code not in ("", save.code))
     await ben.close()
-    save_of("Ben").delete()
+    save_of("Ben", game).delete()
     restore()
-    with pytest.raises(NotAdmitted, match=r"only once.*remove your old seat"):
-        await party.open(FullDiary, "Ben", ada.room.code)
+    if game is FullDiary:
+        with pytest.raises(NotAdmitted, match=r"only once.*remove your old seat"):
+            await party.open(game, "Ben", ada.room.code)
+    else:
+        ben = await party.open(game, "Ben", ada.room.code)
+        assert any("as a new player" in each.reason for each in ben.seen(MoveRejected))
 
 
 async def test_a_backup_can_be_continued_as_a_separate_game_if_the_others_are_not_playing(party):
