@@ -245,7 +245,7 @@ class Keyboard:
         """Pass each further line to `receiver`, and then None."""
         if is_in_idle():
             if self._idle_receiver is None:
-                write("IDLE cannot read what you type unless you are asked to. For more, use a terminal.")
+                write("IDLE takes commands only on request. To type them freely, run the game in a terminal.")
             self._idle_receiver = receiver
             return
         is_started = self._receiver is not None
