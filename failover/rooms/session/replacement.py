@@ -16,6 +16,7 @@ from failover.rooms.session.opened import Opened
 from failover.rooms.session.options import RoomOptions
 
 NEW_COPY = "You now have a new copy from the other players."
+TRY_THEIR_CODE = "If the others are playing this release, check your connection, and enter their code."
 USED_KEY = "A saved game can get its seat back only once. Ask the owner to remove your old seat, and join again."
 
 
@@ -97,10 +98,13 @@ class Replacement:
         is_updated = has_new_types or summary.version < self._version
         if not (is_updated and summary.has_peers and summary.private_key and summary.identifies_room):
             raise misfit
+        advised = WrongVersion(f"{misfit} {TRY_THEIR_CODE}")
         if self._options.code is None:
-            raise WrongVersion(f"{misfit} If the others are playing this release, enter their code.") from None
+            raise advised from None
         try:
-            opened = await self._reclaim(path, summary, code, WrongVersion, str(misfit))
+            opened = await self._reclaim(path, summary, code, WrongVersion, "")
+        except WrongVersion:  # the game was not found
+            raise advised from None
         except NotAdmitted:
             raise misfit from None
         saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)

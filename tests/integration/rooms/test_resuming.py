@@ -13,6 +13,7 @@ from failover import NotAdmitted, StorageInUse, Unreachable, WrongVersion
 from failover.net.secrets import SECRETS_MAX
 from failover.net.tickets import Ticket
 from failover.rooms import codes, saved, saved_rooms
+from failover.rooms.session.replacement import TRY_THEIR_CODE
 from tests.support.tiers import grid, long
 from tests.unit.rooms.support.games import Diary, OpenDiary, SecretDiary
 
@@ -220,7 +221,7 @@ async def test_a_room_that_does_not_fit_the_rules_is_reported_and_left_unchanged
 
     monkeypatch.setattr(failover, "open_member", refuse)
     for target in targets:
-        with pytest.raises(WrongVersion, match=r"^It does not fit\.$"):
+        with pytest.raises(WrongVersion, match=rf"^It does not fit\. {TRY_THEIR_CODE}$"):
             await party.open(NewerDiary, "Ada", target)
     assert saved_rooms(Diary) == before
 

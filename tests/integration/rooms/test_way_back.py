@@ -411,7 +411,7 @@ async def test_a_copy_that_is_turned_away_is_kept_even_if_closing_would_delete_i
     await ben.room.kick("Ada")
     await ben.close()
     [own] = saved("Ben")
-    monkeypatch.setattr(departure, "should_leave", lambda *_, **__: True)  # as after a finished match
+    monkeypatch.setattr(departure, "_should_leave", lambda *_, **__: True)  # as after a finished match
     assert moves(await party.open(Evening, "Ben", ada.room.code)) == ["alone"]
     assert own.path.exists()
 
