@@ -33,6 +33,7 @@ _SITECUSTOMIZE = 'import _winapi, sys; vars(_winapi).pop("CopyFile2", None); sys
 _CLONE_NEWNET = 0x40000000
 _SIOCSIFFLAGS = 0x8914
 _IFF_UP = 1
+_ADDR_NO_RANDOMIZE = 0x40000
 
 Argument = str | Path
 
@@ -67,6 +68,16 @@ def use_one_core() -> None:
     of a busy computer, each call waits for the scheduler twice, and starting Python takes minutes.
     """
     os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})
+
+
+def disable_address_randomization() -> None:
+    """Give this process's future children a fixed memory layout, where the system allows that.
+
+    Debian's Wine has no preloader to reserve the addresses that Windows uses. Once in about a thousand starts,
+    Linux puts the heap over the page at 0x7FFE0000. Wine then exits with "failed to map the shared user data", and
+    the parent gets WinError 1359.
+    """
+    ctypes.CDLL(None).personality(_ADDR_NO_RANDOMIZE)
 
 
 class Windows:
@@ -152,6 +163,7 @@ class Windows:
     @contextmanager
     def running(self) -> Iterator[None]:
         """Start Wine's server for this installation. On exit, stop it together with all its Windows processes."""
+        disable_address_randomization()
         self._prefix.mkdir(exist_ok=True)
         # Debian's Wine picks a random socket folder when a prefix is first used. If the server and the first probe
         # did that concurrently, each could pick its own, and the probe would never find the server.
