@@ -1,7 +1,7 @@
 """Gives the seat of a saved room that cannot be opened to a new member of the running game; see `salvage`."""
 
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -101,13 +101,18 @@ class Replacement:
         advised = WrongVersion(f"{misfit} {TRY_THEIR_CODE}")
         if self._options.code is None:
             raise advised from None
-        try:
-            opened = await self._reclaim(path, summary, code, WrongVersion, "")
-        except WrongVersion:  # the game was not found
-            raise advised from None
-        except NotAdmitted:
-            raise misfit from None
-        saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)
+        # Once the new member exists, the old file never opens again, so the archive must come first.
+        archive = saved.keep_earlier(path, path, summary, self._options.surroundings.entropy)
+        with ExitStack() as on_failure:
+            if archive is not None:
+                on_failure.callback(SavedRoom(archive.path, summary.name, summary.players, "", 0.0).delete)
+            try:
+                opened = await self._reclaim(path, summary, code, WrongVersion, "")
+            except WrongVersion:  # the game was not found
+                raise advised from None
+            except NotAdmitted:
+                raise misfit from None
+            on_failure.pop_all()
         room = summary.describe(self._noun)
         self._announce(f"{room} is from an earlier release, and is now among all saved games. {NEW_COPY}")
         return opened

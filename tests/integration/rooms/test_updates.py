@@ -7,7 +7,7 @@ import pytest
 import trio
 
 import failover
-from failover import NotAdmitted, WrongVersion
+from failover import NotAdmitted, StorageFailed, WrongVersion
 from failover.rooms import (
     Game,
     InvalidMove,
@@ -299,6 +299,7 @@ async def test_a_save_that_an_update_cannot_read_gives_way_to_the_running_game(p
     if version == 1:  # only the running game's version admits him
         with pytest.raises(WrongVersion, match="unchanged"):
             await party.open(updated, "Ben", getattr(ada.room, invitation))
+        assert "Ben" not in [each.name for each in saved_rooms(Rules, given_up=True)]
         assert (await reopen(party, Rules, ben, "Ben")).room.view.total == 3
         return
     with pytest.raises(WrongVersion, match="enter their code"):
@@ -306,3 +307,21 @@ async def test_a_save_that_an_update_cannot_read_gives_way_to_the_running_game(p
     ben = await party.open(updated, "Ben", getattr(ada.room, invitation))
     assert (ben.room.seat, ben.room.view.totals) == (1, [3])
     assert "Ben" in [each.name for each in saved_rooms(Rules, given_up=True)]
+
+
+async def test_a_save_that_cannot_be_archived_does_not_give_way(party, monkeypatch):
+    ada, ben = await play(party, ("Ada", "Ben"))
+    ada = await reopen(party, Migrated, ada)
+    if ada.room.is_paused:
+        await ada.room.prompt.find("alone").choose()
+    await ada.until(lambda room: room.ticket)
+    await ben.close()
+    before = [each.path for each in saved_rooms(Migrated, everything=True)]
+
+    def fail(*args):
+        raise StorageFailed("the disk is full")
+
+    monkeypatch.setattr(saved, "keep_earlier", fail)
+    with pytest.raises(StorageFailed):
+        await party.open(type("Updated", (Unfit,), {"version": 2}), "Ben", ada.room.ticket)
+    assert {each.path for each in saved_rooms(Migrated, everything=True)} == set(before)
