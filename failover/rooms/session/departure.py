@@ -24,9 +24,9 @@ async def depart(schema: Schema, link: Link, member: Member[RoomView], *, wants_
 def _should_leave(schema: Schema, link: Link, member: Member[RoomView], wants_to_leave: bool) -> bool:
     """Return whether to ask the others for a departure.
 
-    A player who closes the room keeps the seat if there is something to resume: a running match, or a lobby with
-    results or choices. Anyone under whose id the lobby holds something stays too, even a spectator. A screen stays
-    for its guests, because they store nothing.
+    Closing the room keeps a player's seat if there is a running match to resume, or a lobby with results or
+    choices. A spectator also stays if the lobby has data under its id. A screen stays for its guests, because they
+    store nothing.
     """
     if link.misfit is not None:
         return isinstance(link.misfit, failover.NotAdmitted)  # with other rules, the player could still return
