@@ -137,6 +137,7 @@ def test_a_loop_whose_saves_are_mostly_skipped_hands_over_its_last_frame_and_is_
         import failover.hosting.save_queue
 
         failover.hosting.save_queue.INTERVAL_S = 3600  # so that only the first call is due by itself
+        failover.hosting.world.LOOP_FRAMES = 0
         failover.hosting.server.attachment.FRAME_WAIT_S = 60
 
         def run():
