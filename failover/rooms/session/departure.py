@@ -46,7 +46,7 @@ def _should_leave(schema: Schema, link: Link, member: Member[RoomView], wants_to
     is_alone = not (room.has_other_computers(link.id) and _other_players(member))
     is_last_copy = is_alone and schema.has_changed_lobby(room)
     is_needed = any(each.id == link.id or each.is_guest for each in room.seat_holders(schema.game))
-    return not ((can_resume or is_last_copy) and is_needed)
+    return not (is_last_copy or (can_resume and is_needed))
 
 
 async def leave(member: Member[RoomView]) -> bool:

@@ -45,6 +45,18 @@ async def test_players_who_close_a_changed_lobby_at_once_keep_one_copy(party):
     assert (await party.open(League, save.name, save)).room.lobby.chat == ["Until tomorrow."]
 
 
+async def test_a_screen_that_closes_last_keeps_a_changed_lobby(party):
+    ada = await party.open(League, "Ada")
+    screen = await party.open(League, "TV", ada.room.code, plays=False)
+    await ada.room.send(League.chat, "Until tomorrow.")
+    await trio.sleep(3)
+    await ada.close()
+    await trio.sleep(3)
+    await screen.close()
+    [save] = saved_rooms(League)
+    assert (await party.open(League, save.name, save)).room.lobby.chat == ["Until tomorrow."]
+
+
 async def test_a_player_who_misses_a_match_keeps_what_the_lobby_holds_under_her_id(party):
     ada, _, cyn = await party.lobby(League, [*TWO, "Cyn"])
     await cyn.room.send(League.choose, "red")
