@@ -283,7 +283,8 @@ def find_unusable(game: type[Game[Any]], key: str, root: Path | None = None) -> 
     archived = {each.storage for each in archives_in(_folder(game, root))}
     for path in (each.with_suffix(".db") for each in sorted(_folder(game, root).glob(f"{_ANY_NAME}.json"))):
         summary = read_summary(path)
-        if path not in archived and (summary is None or (key in summary.keys and not path.exists())):
+        was_deleted = path in archived and not (summary and summary.private_key)
+        if not was_deleted and (summary is None or (key in summary.keys and not path.exists())):
             return path
     return None
 
@@ -419,6 +420,8 @@ def _delete_files(path: Path) -> None:
     if kept:
         kept |= {each.with_suffix(".keep") for each in kept}
         kept.add(path.with_suffix(".json"))
+        if (summary := read_summary(path)) is not None:  # with a key, the room would seem to have lost its file
+            write_summary(path, replace(summary, private_key=""))
     for file in set(_files(path)) - kept:
         with suppress(OSError):
             file.unlink()

@@ -62,7 +62,7 @@ class Arrival:
         self._noun = options.schema.noun
         self._link = link
         self._game = type(options.schema.game)
-        self._replacement = Replacement(options, link, self._join_as_newcomer, self._resume)
+        self._replacement = Replacement(options, link, self._join_as_replacement, self._resume)
 
     async def open(self) -> Opened:
         """Resume, join or create the room."""
@@ -164,6 +164,14 @@ class Arrival:
             return await self._open_saved(path, summary, None)
         except (StorageCorrupt, StorageCopied, WrongVersion) as error:
             return await self._replacement.open(path, summary, code, error)
+
+    async def _join_as_replacement(self, ticket: str) -> Opened:
+        """Continue an interrupted attempt to get the seat back, because its member may have been admitted."""
+        for path, summary in self._own_rooms().items():
+            if summary.former_key == self._link.former_key.hex() and codes.key_of(ticket) in summary.keys:
+                with suppress(NotAdmitted, StorageCorrupt, StorageCopied, WrongVersion):
+                    return await self._open_saved(path, summary, ticket)
+        return await self._join_as_newcomer(ticket)
 
     async def _join_as_newcomer(self, ticket: str) -> Opened:
         deadline = trio.current_time() + SECOND_ATTEMPT_WITHIN_S

@@ -24,7 +24,7 @@ class Replacement:
     """Its errors and notices are worded for the player.
 
     Args:
-        join: Opens a new member with a ticket.
+        join: Opens the member that is to get the seat, with a ticket.
         resume: Opens a saved room.
     """
 
@@ -59,9 +59,16 @@ class Replacement:
             problem = f"{room} is damaged. Its file is kept as {path}."
             if progress_mark.is_rolled_back(path):
                 problem += " An earlier copy, without the latest moves, is among all saved games."
-        if summary.has_peers is False:
-            raise fault(f"{problem} No other computer has a copy of this game.")
-        opened = await self._reclaim(path, summary, code, fault, problem)
+        # This copy may be a branch of a game that still runs, so `has_peers` cannot overrule a typed code.
+        only_copy = fault(f"{problem} No other computer has a copy of this game.")
+        if summary.has_peers is False and self._options.code is None:
+            raise only_copy
+        try:
+            opened = await self._reclaim(path, summary, code, fault, problem)
+        except fault as error:
+            if summary.has_peers is False and isinstance(error.__cause__, failover.Unreachable):
+                raise only_copy from None
+            raise
         self._announce(f"{problem} {NEW_COPY}")
         return opened
 
@@ -96,9 +103,9 @@ class Replacement:
         types = types_digest(self._options.schema) or summary.types
         has_new_types = summary.version == self._version and summary.types not in ("", types)
         is_updated = has_new_types or summary.version < self._version
-        if not (is_updated and summary.has_peers and summary.private_key and summary.identifies_room):
+        if not (is_updated and summary.private_key and summary.identifies_room):
             raise misfit
-        advised = WrongVersion(f"{misfit} {TRY_THEIR_CODE}")
+        advised = WrongVersion(f"{misfit} {TRY_THEIR_CODE}") if summary.has_peers else misfit
         if self._options.code is None:
             raise advised from None
         # Once the new member exists, the old file never opens again, so the archive must come first.
@@ -110,8 +117,8 @@ class Replacement:
                 opened = await self._reclaim(path, summary, code, WrongVersion, "")
             except WrongVersion:  # the game was not found
                 raise advised from None
-            except NotAdmitted:
-                raise misfit from None
+            except NotAdmitted as refusal:
+                raise WrongVersion(f"{str(refusal).strip()} {misfit}") from None
             on_failure.pop_all()
         room = summary.describe(self._noun)
         self._announce(f"{room} is from an earlier release, and is now among all saved games. {NEW_COPY}")

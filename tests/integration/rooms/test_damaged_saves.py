@@ -1,5 +1,6 @@
 """A damaged save is named and kept, and its player gets the seat back as a new member. No one else does."""
 
+import os
 import shutil
 import sqlite3
 from contextlib import closing
@@ -10,9 +11,11 @@ import pytest
 import trio
 
 from failover import NotAdmitted, StorageCopied, StorageCorrupt
+from failover.node.bootstrap.archives import archive_storage
 from failover.rooms import MoveRejected, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.machine import RoomMachine
+from failover.rooms.player import link
 from failover.rooms.protocol import commands
 from failover.storage.inspection import inspect_storage
 from failover.storage.sqlite import SqliteStorage
@@ -233,6 +236,41 @@ async def test_a_player_whose_storage_file_is_missing_gets_the_seat_back(party):
     ben = await party.open(FullDiary, "Ben", ada.room.code)
     assert (ben.room.seat, ben.room.view.lines[0]) == (1, "Ben: gold")
     assert any(str(save.path) in each.reason for each in ben.seen(MoveRejected))
+
+
+async def test_a_missing_file_is_replaced_although_its_room_has_an_archive(party):
+    ada, _, save = await match_without_ben(party)
+    archive_storage(save.path, save.path, os.urandom)
+    save.path.unlink()
+    assert (await party.open(FullDiary, "Ben", ada.room.code)).room.seat == 1
+
+
+async def test_a_deleted_room_that_has_an_archive_is_not_taken_for_a_missing_file(party):
+    ada, _, save = await match_without_ben(party, OpenDiary)
+    archive_storage(save.path, save.path, os.urandom)
+    save.delete()
+    assert (await party.open(OpenDiary, "Ben", ada.room.code)).room.seat == 3
+
+
+@pytest.mark.parametrize("damage", [overwrite, Path.unlink])
+async def test_a_copy_that_was_played_alone_leads_back_to_the_running_game(party, damage):
+    ada, _, save = await match_without_ben(party)
+    edit_summary(save.path, has_peers=False)
+    damage(save.path)
+    assert (await party.open(FullDiary, "Ben", ada.room.code)).room.seat == 1
+
+
+async def test_an_interrupted_recovery_continues_with_the_member_that_was_admitted(party, monkeypatch):
+    ada, _, save = await match_without_ben(party)
+    overwrite(save.path)
+    with monkeypatch.context() as patch:
+        patch.setattr(link, "_wait_until_absent", lambda *_: trio.sleep_forever())
+        with trio.move_on_after(3):
+            await party.open(FullDiary, "Ben", ada.room.code)
+    ben = await party.open(FullDiary, "Ben", save)
+    await trio.sleep(5)
+    assert (ben.room.seat, len(ada.room._link.member.members)) == (1, 3)
+    assert save_of("Ben").players == THREE
 
 
 def back_up(save):
