@@ -59,6 +59,8 @@ def code_reach(status: failover.Status, controls: Controls, *, maps_port: bool =
     relay = status.relay
     if relay is None and status.mapping_problem and status.host == status.member:  # others can reach the host
         return status.mapping_problem
+    if relay is None and any(each.link and each.link.path == "direct" for each in status.members):
+        return "Works in only one player's home. Friends elsewhere can try the ticket."
     if relay is None and maps_port:
         return "Works on this network only. Friends in other homes can try the ticket."
     if relay is None:

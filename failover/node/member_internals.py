@@ -110,6 +110,11 @@ class MemberInternals:
         return self._parts.own_address
 
     @property
+    def remote_code_server(self) -> MemberId | None:
+        """The member on whose LAN the short code works, if that may be another one than this member's."""
+        return self._parts.short_codes.remote_server
+
+    @property
     def reach(self) -> Reach:
         """Knows who can reach this member with a ticket."""
         parts = self._parts

@@ -198,6 +198,12 @@ class SharedCodes:
         return newest[1] if newest is not None and self._is_open(newest[0]) else None
 
     @property
+    def remote_server(self) -> MemberId | None:
+        """The member that serves the code of `invitation`, unless it is known to be on this member's LAN."""
+        code = self._newest and self._newest[0]
+        return code.served_by if code and code.service is None and not code.is_near else None
+
+    @property
     def is_listable(self) -> bool:
         """Whether the code that `relist` acts on was opened with a title."""
         code = self._controlled()

@@ -55,6 +55,7 @@ class RoomInvitation:
         self.is_alone = True
         """Whether no other player is connected."""
         self._route: TicketReach | Literal["relay", "cut off"] = "unknown"
+        self._code_network = "this network"
         self._networks: Networks | None = None
         self._is_relay_lost = False
 
@@ -66,7 +67,7 @@ class RoomInvitation:
         if route == "relay":
             return "The code works over the internet."
         if route in TICKET_HINTS:
-            return f"The code works only on this network. {TICKET_HINTS[route]}"
+            return f"The code works only on {self._code_network}. {TICKET_HINTS[route]}"
         advice = f"{CUT_OFF} {self.ticket_advice}" if route == "cut off" else self.lan_advice
         return f"{LAN_ONLY} {advice}".rstrip()
 
@@ -153,14 +154,17 @@ class RoomInvitation:
         internals = MemberInternals(member)
         relay = internals.relay_status()
         self.reach = "internet" if relay is not None and relay.is_connected else "lan"
-        before = self._route
+        before = self.reach_text
+        server = internals.remote_code_server
+        player = member.state.room.find(server) if server is not None else None
+        self._code_network = f"{player.name}'s network" if player is not None else "this network"
         if self.reach == "internet":
             self._route = "relay"
         elif relay is None or self._is_relay_lost:
             self._route = internals.reach.of_ticket(self.ticket, self._networks)
             if self._route == "lan" and internals.reach.needs_new_ticket:
                 self._route = "cut off"
-        if self._route != before:
+        if self.reach_text != before:
             self._notifier.notify()
 
     def _title(self, room: RoomState) -> str:

@@ -100,6 +100,13 @@ async def test_the_ticket_is_offered_to_friends_on_a_vpn(party, monkeypatch):
     assert reach_text(ada) == f"{CODE} Friends on your VPN can try the ticket."
 
 
+async def test_a_player_in_another_home_is_told_on_whose_network_the_code_works(party):
+    ada = await party.open(Diary, "Ada", at=Address("11.0.0.9", 1))
+    ben = await party.open(Diary, "Ben", ada.room.ticket, at=Address("12.0.0.9", 1))
+    await trio.sleep(3)
+    assert (reach_text(ada), reach_text(ben)) == (TRY, TRY.replace("this network", "Ada's network"))
+
+
 async def test_a_guest_offers_the_ticket_only_while_a_reachable_player_is_connected(party, router):
     ada = await party.open(Diary, "Ada", addresses=["11.0.0.9:7777"])
     router.protocols = ()

@@ -244,6 +244,13 @@ def test_with_port_mapping_the_lobby_offers_the_ticket_instead_of_a_relay(tmp_pa
     assert problem in shown(desk) and "can try the ticket" not in shown(desk)
 
 
+def test_a_game_between_homes_does_not_claim_that_its_code_works_here():
+    status = status_of(table_of(2, 0))
+    own, friend = status.members
+    status = replace(status, members=(own, replace(friend, link=replace(friend.link, path="direct"))))
+    assert code_reach(status, IN_WINDOW).startswith("Works in only one player's home.")
+
+
 def test_the_crash_warning_names_a_player_who_has_no_vote_yet():
     status = replace(status_of(table_of(3, 0)), failures_survived=0)
     *voters, newcomer = status.members
