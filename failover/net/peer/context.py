@@ -7,7 +7,7 @@ from enum import Enum
 
 from failover.encoding.codec import Codec
 from failover.ids import NO_GENERATION, ClusterId, Generation, MemberId, mutable
-from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress
+from failover.net.addresses import ADDRESSES_MAX, Address, AnyAddress, RelayedAddress, ip_of
 from failover.net.crypto.copy_detection import CopyDetector
 from failover.net.crypto.handshake_limits import BURST_ALL, RATE_ALL
 from failover.net.peer.rate_limited_log import RateLimitedLog
@@ -144,13 +144,16 @@ class NetContext:
     def candidates(self) -> tuple[Address, ...]:
         """Return the addresses that this member advertises to its peers.
 
-        The observed or predicted public addresses come first, followed by the local addresses.
+        The observed or predicted public addresses come first, followed by the local addresses. A prediction never
+        precedes a known public address, or two members on one LAN would keep predicting each other's stale one.
         """
         seen = dict.fromkeys(self.observed.values())
         public = [address for address in seen if address not in self.addresses]
-        if self.predicted is not None and all(each.ip != self.predicted.ip for each in (*public, *self.addresses)):
-            public.insert(0, self.predicted)
-        return (*public[:OBSERVED_ADVERTISED_MAX], *self.addresses)[:ADDRESSES_MAX]
+        found = [*public[:OBSERVED_ADVERTISED_MAX], *self.addresses]
+        if self.predicted is not None and all(each.ip != self.predicted.ip for each in found):
+            is_measured = any(ip_of(each).version == 4 and ip_of(each).is_global for each in found)
+            found.insert(len(found) if is_measured else 0, self.predicted)
+        return tuple(found[:ADDRESSES_MAX])
 
     def log_keys(self, *, ours: int, receive: bytes, theirs: int, send: bytes) -> None:
         """Write the keys of a new channel to the key log, if there is one."""

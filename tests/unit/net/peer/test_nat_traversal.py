@@ -8,7 +8,15 @@ from failover.net import frames
 from failover.net.addresses import Address, RelayedAddress, short_id
 from failover.net.peer.relay import BURST_BYTES, BYTES_PER_S
 from tests.unit.net.support.memory_network import append, meet, notice
-from tests.unit.net.support.nat_network import Router, active_path, longest_gap, relayed_by, talk, two_homes
+from tests.unit.net.support.nat_network import (
+    HomeNetwork,
+    Router,
+    active_path,
+    longest_gap,
+    relayed_by,
+    talk,
+    two_homes,
+)
 
 STRANGER = Address("198.51.100.99", 9999)
 
@@ -203,3 +211,18 @@ def test_a_joiner_behind_a_nat_needs_only_one_reachable_member():
     meet(alice, bob, carol, dave)
     heard = talk(network, alice, bob, carol, dave, seconds=3)
     assert {who for _, who in heard[dave.member]} == {alice.member, bob.member, carol.member}
+
+
+def test_housemates_replace_the_stale_public_address_that_they_have_predicted_from_each_other():
+    network = HomeNetwork(delay_s=0.01)
+    router = Router(1)
+    router.ip = "11.22.1.17"
+    alice, bob = (network.at_home(each, router) for each in (1, 2))
+    carol = network.player(3)
+    for each in (alice, bob):
+        each.peers._context.addresses = (each.address,)
+        each.peers._context.predicted = Address("11.22.1.7", each.address.port)
+    network.blocked |= {(bob.address, carol.address)}
+    meet(alice, bob, carol)
+    talk(network, alice, bob, carol, seconds=5)
+    assert bob.peers._context.candidates()[0].ip == router.ip
