@@ -13,7 +13,13 @@ from failover.ids import ClusterId, Generation, MemberId
 from failover.net import message_log
 from failover.net.addresses import ADDRESSES_MAX, RELAY_SERVER, Address, AnyAddress, RelayedAddress, short_id
 from failover.net.crypto import cookies, handshake, noise
-from failover.net.crypto.copy_detection import NONCE_SIZE, CopyDetector, SealedIncarnation, seal_incarnation
+from failover.net.crypto.copy_detection import (
+    NONCE_SIZE,
+    CopyDetector,
+    RunHistory,
+    SealedIncarnation,
+    seal_incarnation,
+)
 from failover.net.datagram import (
     COMPRESSING_VERSION,
     DATAGRAM_SIZE_MAX,
@@ -84,6 +90,7 @@ class Peers:
         open_sink: OpenSink = _memory_sink,
         log_key: Callable[[int, bytes], None] | None = None,
         met: Mapping[MemberId, SealedIncarnation] = MappingProxyType({}),
+        history: RunHistory | None = None,
         relay: RelayName | None = None,
     ) -> None:
         newest = (secrets,) if isinstance(secrets, Secrets) else tuple(secrets[:SECRETS_MAX])
@@ -95,7 +102,6 @@ class Peers:
             cluster=cluster,
             name=_truncate(name, handshake.NAME_SIZE_MAX),
             incarnation=incarnation,
-            previous_incarnation=previous_incarnation,
             addresses=addresses[:ADDRESSES_MAX],
             secrets=newest,
             codec=codec,
@@ -109,9 +115,8 @@ class Peers:
             on_new_address=self._advertise_addresses,
         )
         run = seal_incarnation(private_key, incarnation, entropy(NONCE_SIZE))
-        self._context.copy_detector = CopyDetector(
-            private_key, run, previous_incarnation, met, self._context.counters
-        )
+        history = history or RunHistory([previous_incarnation, incarnation], {})
+        self._context.copy_detector = CopyDetector(private_key, run, history, met, self._context.counters)
         self._members: dict[MemberId, Peer] = {}
         self._contacts: dict[MemberId, Peer] = {}
         self._joined_at: dict[MemberId, Address] = {}

@@ -10,12 +10,15 @@ A run of a member's process, from start to exit, is called an *incarnation*. Two
 Suppose that member A has completed a handshake with member B, and is later restored from an older backup:
 
 1. B has stored the number and the seal of A's latest run.
-2. In the next handshake, A reports the number of its previous run, as recorded in the backup. B knows of a later
-   run, so B sends the number and the seal of that later run to A.
+2. In the next handshake, A reports the number of the last run in which it met B, as recorded in the backup. B
+   knows of a later run, so B sends the number and the seal of that later run to A.
 3. A verifies the seal with its own private key. A valid seal proves that the later run took place. A's storage
    file has no record of the run, so the file must be out of date.
 
 Only A can create its seals, so a malicious B cannot cause a false alarm.
+
+Step 2 does not report the previous run, because one start without B would then erase the evidence. If A crashed
+before it stored its meeting with B, it finds the later run in its own `RunHistory`, and reports that one instead.
 """
 
 import hmac
@@ -23,7 +26,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from hashlib import blake2s
 
-from failover.ids import MemberId, immutable
+from failover.ids import MemberId, immutable, mutable
 
 NONCE_SIZE, MAC_SIZE = 8, 16
 SEAL_SIZE = NONCE_SIZE + MAC_SIZE
@@ -32,6 +35,8 @@ KNOWN_PEERS_MAX = 256
 
 When the limit is exceeded, the detector forgets the peer whose entry was updated least recently.
 """
+RUNS_MAX = 256
+"""A backup goes undetected if it is started this often before it meets a peer."""
 
 
 @immutable
@@ -61,6 +66,16 @@ def seal_incarnation(private_key: bytes, incarnation: int, nonce: bytes) -> Seal
     return SealedIncarnation(incarnation, nonce + mac)
 
 
+@mutable
+class RunHistory:
+    """What a storage file records about its member's own runs."""
+
+    runs: list[int]
+    """The numbers of the latest runs, oldest first. The last two are the previous run, or 0, and this one."""
+    seen_by: dict[MemberId, int]
+    """The latest run in which each peer has completed a handshake, least recently updated first."""
+
+
 class CopyDetector:
     """Detects that a member's storage file is a copy or a restored backup.
 
@@ -70,7 +85,7 @@ class CopyDetector:
     Args:
         private_key: This member's private key.
         own: Identifies this member's current run.
-        previous: The number of this member's previous run according to its storage file, or 0 if there was none.
+        history: This member's runs, according to its storage file.
         met: The latest known run of each peer, as loaded from this member's storage file.
         counters: Counts the dropped datagrams, by reason.
     """
@@ -79,11 +94,12 @@ class CopyDetector:
         self,
         private_key: bytes,
         own: SealedIncarnation,
-        previous: int,
+        history: RunHistory,
         met: Mapping[MemberId, SealedIncarnation],
         counters: Counter[str],
     ) -> None:
         self.own = own
+        self.history = history
         self.met = dict(met)
         """Identifies the process that each peer was running at its latest handshake with this member.
 
@@ -98,19 +114,33 @@ class CopyDetector:
         refuse to connect to this process.
         """
         self.on_met: Callable[[], None] = lambda: None
-        """Called when a peer is first seen or has restarted, so that the updated `met` table can be saved."""
+        """Called when `met` or `history` has changed, so that both can be saved."""
         self.on_later: Callable[[], None] = lambda: None
         """Called when a peer has proved that this member's storage is a copy or a backup.
 
         The proof is stored in the attribute `later`.
         """
         self._private_key = private_key
-        self._previous = previous
         self._counters = counters
 
     def of(self, member: MemberId) -> SealedIncarnation:
         """Return the latest known run of `member`'s process, or `NO_INCARNATION` if none is known."""
         return self.met.get(member, NO_INCARNATION)
+
+    def previous_for(self, member: MemberId) -> int:
+        """Return the run to report to `member` as the previous one: the latest earlier run that it has seen."""
+        previous = self.history.runs[-2]
+        return min(self.history.seen_by.get(member, previous), previous)
+
+    def record_seen_by(self, member: MemberId, incarnation: int) -> None:
+        """Record that `member` knows of one of this member's runs."""
+        seen_by = self.history.seen_by
+        if incarnation > seen_by.get(member, 0):
+            seen_by.pop(member, None)
+            seen_by[member] = incarnation
+            if len(seen_by) > KNOWN_PEERS_MAX:
+                del seen_by[next(iter(seen_by))]
+            self.on_met()
 
     def record_incarnation(self, member: MemberId, sealed: SealedIncarnation) -> None:
         """Record `sealed` as the latest run of `member`'s process, unless a newer run is already known.
@@ -124,19 +154,23 @@ class CopyDetector:
                 del self.met[next(iter(self.met))]
             self.on_met()
 
-    def on_own_incarnation_reported(self, sealed: SealedIncarnation) -> None:
+    def on_own_incarnation_reported(self, member: MemberId, sealed: SealedIncarnation) -> None:
         """Handle a peer's claim that this member's storage is a copy.
 
         The peer claims to have seen another run of this member's process, which the argument `sealed` identifies.
         The peer is not trusted, so the claim must pass two checks:
 
         1. The MAC in `sealed` must have been made with this member's private key.
-        2. The run must be unknown to the local storage. That is, it must be newer than the previous run that the
-           storage recorded, and it must not be the current run.
+        2. The run must be unknown to the local storage. That is, it must be missing from the history, but not
+           older than that, and it must not be the current run.
 
         A run that passes both checks must have used another copy of the storage.
         """
-        is_foreign = sealed.incarnation > self._previous and sealed != self.own
+        earlier = self.history.runs[:-1]
+        is_earlier = sealed.incarnation < earlier[0] or sealed.incarnation in earlier
+        if is_earlier:
+            self.record_seen_by(member, sealed.incarnation)
+        is_foreign = not is_earlier and sealed != self.own
         proof = seal_incarnation(self._private_key, sealed.incarnation, sealed.seal[:NONCE_SIZE])
         if not (is_foreign and hmac.compare_digest(sealed.seal, proof.seal)):
             self._counters["response: later run without proof"] += 1

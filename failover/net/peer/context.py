@@ -58,7 +58,6 @@ class NetContext:
     prologue: bytes
     name: str
     incarnation: int
-    previous_incarnation: int
     addresses: tuple[Address, ...]
     secrets: tuple[Secrets, ...]
     """The cluster's shared secrets: at most 4 versions, newest first."""

@@ -256,7 +256,7 @@ class HandshakeInitiator:
             secrets = entry_key_only(credentials.entry_key)
         payload = handshake.InitiationPayload(
             incarnation=context.incarnation,
-            previous_incarnation=context.previous_incarnation,
+            previous_incarnation=context.copy_detector.previous_for(self._member),
             attempt=context.attempt_number,
             version_min=VERSION,
             version_max=COMPRESSING_VERSION,
@@ -345,7 +345,7 @@ class HandshakeInitiator:
             context.counters["response: not authentic"] += 1
             return
         if payload.met.incarnation:
-            context.copy_detector.on_own_incarnation_reported(payload.met)
+            context.copy_detector.on_own_incarnation_reported(self._member, payload.met)
             return
         if not VERSION <= payload.version <= COMPRESSING_VERSION or not self._accept(payload, source, now):
             context.counters["response: refused"] += 1

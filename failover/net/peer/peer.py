@@ -539,6 +539,7 @@ class Peer:
         self.replay_filter.record_authenticated(sealed, attempt)
         if self.role is PeerRole.MEMBER:
             self.context.copy_detector.record_incarnation(self.member, sealed)
+        self.context.copy_detector.record_seen_by(self.member, self.context.incarnation)
 
     def add_provisional(self, channel: Channel) -> None:
         """Add the channel from a handshake that the peer started.

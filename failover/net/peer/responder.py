@@ -352,7 +352,7 @@ class HandshakeResponder:
         context, source = self._context, initiation.source
         payload = handshake.ResponsePayload(
             incarnation=context.incarnation,
-            previous_incarnation=context.previous_incarnation,
+            previous_incarnation=context.copy_detector.previous_for(peer.member),
             version=initiation.claims.chosen_version,
             generation=context.generation,
             observed=None if isinstance(source, RelayedAddress) else source,

@@ -37,7 +37,13 @@ from failover.node.bootstrap.join_client import (
 )
 from failover.node.bootstrap.rejoin import Stayed, fall_back_if_asked, rejoin, stored_rejoin, stored_report
 from failover.node.bootstrap.relay_choice import RelayOptions, choose_relay, store_relay
-from failover.node.bootstrap.storage_copies import NOTE_INCARNATIONS, mark_copy, read_incarnations, refuse_copy
+from failover.node.bootstrap.storage_copies import (
+    NOTE_INCARNATIONS,
+    extend_history,
+    mark_copy,
+    read_incarnations,
+    refuse_copy,
+)
 from failover.node.discovery.dns_cache import DnsCache
 from failover.node.discovery.relay_lookup import keep_resolved
 from failover.node.discovery.short_codes import redeem_code
@@ -516,6 +522,7 @@ def _open_peers(
         open_sink=_no_snapshots_yet,
         log_key=transport.log_key,
         met=read_incarnations(storage.get_note(NOTE_INCARNATIONS)),
+        history=extend_history(storage, previous, incarnation),
         relay=relay,
     )
     return peers, incarnation

@@ -16,11 +16,13 @@ this member crashes during the write, it forgets the new incarnation.
 from collections.abc import Callable
 from functools import partial
 from struct import Struct
+from typing import Any
 
 from failover.errors import StorageCopied, StorageCorrupt
 from failover.ids import MEMBER_ID_SIZE, MemberId
-from failover.net.crypto.copy_detection import SEAL_SIZE, SealedIncarnation
+from failover.net.crypto.copy_detection import RUNS_MAX, SEAL_SIZE, RunHistory, SealedIncarnation
 from failover.node.runtime.context import NodeContext
+from failover.storage.contract import Storage
 
 NOTE_COPIED = "copied"
 """The key of the metadata record that marks this storage as an outdated copy.
@@ -32,8 +34,13 @@ NOTE_INCARNATIONS = "met"
 """The key of the metadata record that stores each other member's latest known incarnation (a number that increases
 every time that member starts).
 """
+NOTE_RUNS = "runs"
+NOTE_SEEN_BY = "seen by"
+"""The keys of the two fields of `RunHistory`. Releases up to 0.7.0 neither read nor update them."""
 
 _ROW = Struct(f">{MEMBER_ID_SIZE}sQ{SEAL_SIZE}s")
+_RUN = Struct(">Q")
+_SEEN_BY_ROW = Struct(f">{MEMBER_ID_SIZE}sQ")
 
 GetNote = Callable[[str], bytes | None]
 SetNote = Callable[[str, bytes], None]
@@ -75,6 +82,30 @@ def read_incarnations(note: bytes | None) -> dict[MemberId, SealedIncarnation]:
     }
 
 
+def extend_history(storage: Storage, previous: int, incarnation: int) -> RunHistory:
+    """Add this run to the stored history. Start a new one if that lacks the previous run, or is malformed."""
+    runs = [run for (run,) in _read_rows(storage, NOTE_RUNS, _RUN)]
+    if runs[-1:] == [previous]:
+        seen_by = dict(_read_rows(storage, NOTE_SEEN_BY, _SEEN_BY_ROW))
+    else:
+        runs = [previous]
+        seen_by = dict.fromkeys(read_incarnations(storage.get_note(NOTE_INCARNATIONS)), previous)
+        if seen_by:
+            storage.set_note(NOTE_SEEN_BY, _pack_seen_by(seen_by))
+    runs = [*runs[-RUNS_MAX:], incarnation]
+    storage.set_note(NOTE_RUNS, b"".join(map(_RUN.pack, runs)))
+    return RunHistory(runs, seen_by)
+
+
+def _read_rows(storage: Storage, key: str, row: Struct) -> list[Any]:
+    note = storage.get_note(key) or b""
+    return [] if len(note) % row.size else list(row.iter_unpack(note))
+
+
+def _pack_seen_by(seen_by: dict[MemberId, int]) -> bytes:
+    return b"".join(_SEEN_BY_ROW.pack(member, run) for member, run in seen_by.items())
+
+
 class IncarnationRecorder:
     """Detects peers that run from an outdated copy of their storage.
 
@@ -106,7 +137,12 @@ class IncarnationRecorder:
         note = b"".join(
             _ROW.pack(member, run.incarnation, run.seal) for member, run in self._copy_detector.met.items()
         )
-        self._engine.run_on_disk(partial(self._set_note, NOTE_INCARNATIONS, note), self._on_stored)
+        seen_by = _pack_seen_by(self._copy_detector.history.seen_by)
+        self._engine.run_on_disk(partial(self._write, note, seen_by), self._on_stored)
+
+    def _write(self, met: bytes, seen_by: bytes) -> None:
+        self._set_note(NOTE_INCARNATIONS, met)
+        self._set_note(NOTE_SEEN_BY, seen_by)
 
     def _on_stored(self, _: object) -> None:
         self._is_writing = False

@@ -6,7 +6,13 @@ import pytest
 import trio
 
 import failover
-from failover.node.bootstrap.storage_copies import NOTE_COPIED, NOTE_INCARNATIONS, read_incarnations
+from failover.node.bootstrap.storage_copies import (
+    NOTE_COPIED,
+    NOTE_INCARNATIONS,
+    NOTE_RUNS,
+    NOTE_SEEN_BY,
+    read_incarnations,
+)
 from failover.raft.core import Core
 from failover.storage.memory import MemoryStorage
 from tests.support.waiting import until
@@ -97,6 +103,28 @@ async def test_running_members_stop_a_backup_and_it_is_marked_as_a_copy(three, h
     with pytest.raises(failover.StorageCopied):
         await three.world.open(storage=three.backup)
     await settled(three.players[:2])
+
+
+@pytest.mark.parametrize("is_from_older_release", [False, True])
+async def test_a_backup_is_detected_although_it_has_been_opened_without_its_peers(three, is_from_older_release):
+    await three.close(2, 1, 0)
+    if is_from_older_release:
+        three.backup.set_note(NOTE_RUNS, b"")
+        three.backup.set_note(NOTE_INCARNATIONS, three.storages[2].get_note(NOTE_INCARNATIONS))
+    for _ in range(3):
+        await trio.sleep(60)
+        await (await three.world.open(name="backup", storage=three.backup)).close()
+    three.players[:2] = [await three.open(0), await three.open(1)]
+    await settled(three.players[:2])
+    await three.find_out()
+
+
+async def test_a_member_that_has_not_stored_its_last_meetings_is_not_taken_for_a_backup(three):
+    await three.close(2)
+    three.storages[2].set_note(NOTE_SEEN_BY, three.backup.get_note(NOTE_SEEN_BY))
+    three.players[2] = await three.open(2)
+    await three.players[2].member.request(b"after a crash")
+    assert not three.players[2].events(failover.Stopped)
 
 
 async def test_a_backup_is_detected_after_all_peers_have_restarted(three, heard_of):

@@ -263,8 +263,12 @@ async def test_a_copy_that_was_played_alone_leads_back_to_the_running_game(party
 async def test_an_interrupted_recovery_continues_with_the_member_that_was_admitted(party, monkeypatch):
     ada, _, save = await match_without_ben(party)
     overwrite(save.path)
+
+    async def stall(*_):
+        await trio.sleep_forever()
+
     with monkeypatch.context() as patch:
-        patch.setattr(link, "_wait_until_absent", lambda *_: trio.sleep_forever())
+        patch.setattr(link, "_wait_until_absent", stall)
         with trio.move_on_after(3):
             await party.open(FullDiary, "Ben", ada.room.code)
     ben = await party.open(FullDiary, "Ben", save)

@@ -13,6 +13,7 @@ from failover.net.crypto.copy_detection import (
     KNOWN_PEERS_MAX,
     NO_INCARNATION,
     CopyDetector,
+    RunHistory,
     SealedIncarnation,
     seal_incarnation,
 )
@@ -21,6 +22,7 @@ from tests.unit.net.support.attackers import STRANGER, initiation_by_thief_of, i
 from tests.unit.net.support.memory_network import Network, Player, meet, notice, pair
 
 KEY = b"\x02" * 32
+PEER = MemberId(bytes(32))
 
 
 def met_three_times(network: Network) -> tuple[Player, Player]:
@@ -57,7 +59,7 @@ def another(incarnation: int, key: bytes = KEY) -> SealedIncarnation:
 
 
 def runs() -> CopyDetector:
-    return CopyDetector(KEY, OWN, 20, {}, Counter())
+    return CopyDetector(KEY, OWN, RunHistory([20, OWN.incarnation], {}), {}, Counter())
 
 
 @pytest.mark.parametrize("backup_of", [0, 10, 20])
@@ -215,14 +217,14 @@ def test_strangers_and_key_thieves_cannot_change_the_recorded_incarnations():
 def test_a_lying_member_cannot_make_an_honest_one_stop(shown):
     mine = runs()
     mine.on_later = lambda: pytest.fail("believed")
-    mine.on_own_incarnation_reported(shown)
+    mine.on_own_incarnation_reported(PEER, shown)
     assert mine.later is None and mine._counters["response: later run without proof"] == 1
 
 
 @pytest.mark.parametrize("incarnation", [21, 29, 30, 31, 10**12])
 def test_an_unknown_later_incarnation_is_believed_if_its_seal_is_valid(incarnation):
     mine = runs()
-    mine.on_own_incarnation_reported(another(incarnation))
+    mine.on_own_incarnation_reported(PEER, another(incarnation))
     assert mine.later == another(incarnation)
 
 
