@@ -136,6 +136,7 @@ class Period:
         stalled_s = 0.0
         while stalled_s < STALLED_S:
             await trio.sleep(PROGRESS_POLL_S)
+            self.saves.watch_loop(PROGRESS_POLL_S)
             if not self.saves.is_in_flight or self.log.applied_index > applied_index:
                 applied_index = self.log.applied_index
                 stalled_s = 0.0

@@ -16,13 +16,21 @@ from typing import NamedTuple
 from weakref import ref
 
 from failover import NotHost, OutcomeUnknown, UsageError
+from failover.logs import player_logger
 from failover.rooms import Reply
 from failover.util.worker import Worker
+
+log = player_logger()
 
 INTERVAL_S = 0.1
 """The time between two saves whose replies the program ignores. Each one costs every computer a disk write."""
 FRAME_WAIT_S = 0.25
 """How long a handover waits for the frame that follows `request_frame`. The loop may have stopped."""
+LOOP_STOPPED_S = 2.0
+LOOP_STOPPED = (
+    "save_if_due skipped its last call, so the next host would miss any change that it was to save; "
+    "call save in a message handler, and before a game loop pauses"
+)
 NO_EFFECT = "this server is no longer the host, so the save had no effect"
 UNCONFIRMED = "this server stopped being the host during the save; the next host may or may not have loaded it"
 
@@ -75,6 +83,8 @@ class SaveQueue:
         self._next_frame_at = -math.inf
         self._has_skipped_frame = False
         """Whether the server's world may be newer than `world`."""
+        self._since_frame_s = 0.0
+        self._has_warned = False
 
     @property
     def is_pending(self) -> bool:
@@ -107,7 +117,16 @@ class SaveQueue:
             if is_due:
                 self._next_frame_at = now + INTERVAL_S
             self._has_skipped_frame = True  # until `add`, because the capture can fail
+            self._since_frame_s = 0.0
             return is_due
+
+    def watch_loop(self, step_s: float) -> None:
+        """Warn once if no frame follows a skipped one. The owner counts its polls, which excludes a freeze."""
+        self._since_frame_s += step_s
+        is_stopped = self._has_skipped_frame and self._since_frame_s >= LOOP_STOPPED_S
+        if is_stopped and not (self._has_warned or self.stop_reason):
+            self._has_warned = True
+            log.warning(LOOP_STOPPED)
 
     def request_frame(self) -> None:
         """Make the next frame due if one was skipped. `add` resets `is_frame_requested`, and calls `on_due`."""

@@ -42,10 +42,6 @@ SCRIPT_CAPTURE_ATTEMPTS = 3
 SLOW_CAPTURE_S = 0.015
 SLOW_CAPTURES_MAX = 100
 """This many slow saves in a row cause a warning, if each takes longer than the frame before it."""
-LOOP_FRAMES = 10
-FRAME_GAP_MAX_S = 0.5
-"""`save_if_due` skips a call only after `LOOP_FRAMES` calls without such a pause, which shows that a loop makes
-them. A message handler may get no later call that would save the change."""
 
 
 class Keeper:
@@ -85,8 +81,6 @@ class Keeper:
         self._slow_captures = 0
         self._is_paced = False
         """Whether the program uses `save_if_due`."""
-        self._frames = 0
-        """How many times it has done so since its last pause."""
 
     def load(self, saves: SaveQueue, fit: Callable[[bytes], bytes | None] = lambda world: world) -> Any:
         """See `Hosting.load`. `fit` converts an earlier server's world, unless the room has already done so."""
@@ -123,13 +117,10 @@ class Keeper:
             return saves.add(data)
 
     def claim_frame(self, saves: SaveQueue) -> bool:
-        """Return whether `save_if_due` must save. It needs no lock, because a race only causes extra saves."""
+        """Return whether `save_if_due` must save. It needs no lock, because a stale time only delays a warning."""
         self._is_paced = True
         now = self._clock()
-        if now - self._called_at > FRAME_GAP_MAX_S:
-            self._frames = 0
-        self._frames += 1
-        if saves.claim_frame(now) or self._frames <= LOOP_FRAMES:
+        if saves.claim_frame(now):
             return True
         self._called_at = now
         return False

@@ -36,6 +36,7 @@ from failover.worlds import NO_WORLD, Loss, show_clock
 log = player_logger()
 
 DEBUGGING_PORT = 5555
+LOOP_POLL_S = 1.0
 EXIT_WAIT_S = 2.0
 """How long an exit waits for the last save. The player's process may not read it once the connection is reset."""
 
@@ -434,9 +435,12 @@ class _ChildHost(ServerHost):
     def _send_saves(self) -> NoReturn:
         while True:
             with self._save_due:
-                while (delay_s := self._saves.due_at - time.monotonic()) > 0:
-                    self._save_due.wait(None if delay_s == math.inf else delay_s)
-            self._flush()
+                delay_s = self._saves.due_at - time.monotonic()
+                is_notified = delay_s > 0 and self._save_due.wait(min(delay_s, LOOP_POLL_S))
+            if delay_s <= 0:
+                self._flush()
+            elif delay_s == math.inf and not is_notified:
+                self._saves.watch_loop(LOOP_POLL_S)
 
     def _wait_for_frame(self) -> None:
         """Let a game loop save what it has skipped, so that a handover loses none of it."""

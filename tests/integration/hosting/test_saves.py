@@ -9,8 +9,7 @@ import trio
 
 from failover import BecomeHost, NotHost, OutcomeUnknown, StopHost, UsageError
 from failover.hosting import saved_games
-from failover.hosting.save_queue import INTERVAL_S
-from failover.hosting.world import LOOP_FRAMES
+from failover.hosting.save_queue import INTERVAL_S, LOOP_STOPPED
 from failover.rooms import MovesDiscarded, Split, adapter
 from tests.integration.hosting.support.programs import GAME_ID, host_among
 from tests.support.tiers import long
@@ -146,7 +145,7 @@ async def test_a_game_loop_encodes_only_the_saves_that_are_sent(arena, step):
     ada, ben = await arena.gather(2, state_types=[entry])
     world = Counter()
     await run_loop(ada, world, 600, step)
-    assert 80 <= len(encoded) - LOOP_FRAMES <= 101
+    assert 80 <= len(encoded) <= 101
     last_encoded = encoded[-1]
     assert world.frame - last_encoded <= 7
     await ada.laptop.close()
@@ -156,36 +155,35 @@ async def test_a_game_loop_encodes_only_the_saves_that_are_sent(arena, step):
 async def test_a_handover_waits_for_the_frames_that_a_loop_has_skipped(arena):
     ada, ben = await arena.gather(2, state_types=[Counter])
     world = Counter()
-    await run_loop(ada, world, LOOP_FRAMES + 3)
-    assert ada.hosting.load().frame == LOOP_FRAMES
+    await run_loop(ada, world, 4)
+    assert ada.hosting.load().frame == 1
     ada.hosting.hand_over("Ben")
     await run_loop(ada, world, 60)
-    assert (await host_among(ben)).world.frame >= LOOP_FRAMES + 3
+    assert (await host_among(ben)).world.frame >= 4
 
 
 async def test_a_handover_does_not_depend_on_a_loop_that_has_stopped(arena):
     ada, ben = await arena.gather(2, state_types=[Counter])
-    await run_loop(ada, Counter(), LOOP_FRAMES + 3)
+    await run_loop(ada, Counter(), 4)
     await ada.hosting.hand_over("Ben")
-    assert (await host_among(ben)).world.frame == LOOP_FRAMES
+    assert (await host_among(ben)).world.frame == 1
 
 
-async def test_a_server_that_has_no_loop_saves_moves_that_arrive_together(arena):
-    ada, ben, cyn = await arena.gather(3, state_types=[Counter])
+async def test_a_skipped_change_that_no_later_call_saves_is_reported_once(arena, caplog):
+    ada, _ = await arena.gather(2, state_types=[Counter])
     world = Counter()
-    for _ in range(LOOP_FRAMES):
-        await run_loop(ada, world, 3)
-        await trio.sleep(2)
-    await ada.laptop.crash()
-    assert (await host_among(ben, cyn)).world.frame == world.frame
+    await run_loop(ada, world, 300)
+    await ada.save(world)
+    await trio.sleep(10)
+    assert LOOP_STOPPED not in caplog.messages
+    await run_loop(ada, world, 2)
+    await trio.sleep(10)
+    assert caplog.messages.count(LOOP_STOPPED) == 1
 
 
 async def test_a_skipped_save_neither_hides_a_failing_one_nor_revives_a_former_server(arena):
     ada, ben = await arena.gather(2)
     epoch = ada.epoch
-    for frame in range(LOOP_FRAMES):
-        ada.hosting.save_if_due(frame, epoch)
-    await trio.sleep(2 * INTERVAL_S)
     with pytest.raises(UsageError, match="cannot be stored"):
         ada.hosting.save_if_due([sys], epoch)
     ada.hosting.save_if_due([sys], epoch)

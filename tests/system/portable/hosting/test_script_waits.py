@@ -137,7 +137,6 @@ def test_a_loop_whose_saves_are_mostly_skipped_hands_over_its_last_frame_and_is_
         import failover.hosting.save_queue
 
         failover.hosting.save_queue.INTERVAL_S = 3600  # so that only the first call is due by itself
-        failover.hosting.world.LOOP_FRAMES = 0
         failover.hosting.server.attachment.FRAME_WAIT_S = 60
 
         def run():
@@ -170,6 +169,29 @@ def test_a_loop_whose_saves_are_mostly_skipped_hands_over_its_last_frame_and_is_
     assert ben.ask("start") == ["skipped"]
     ben.ask("crash")
     ben.expect("server.py crashed with IndexError: a bug")
+
+
+def test_a_handler_whose_last_save_is_skipped_is_reported(game, tmp_path):
+    script = """
+        import failover.hosting.save_queue
+
+        failover.hosting.save_queue.INTERVAL_S = 3600
+
+        def handle(connection, address):
+            stream = connection.makefile("rw")
+            for line in stream:
+                for word in line.split():
+                    world.append(word)
+                    host.save_if_due(world)
+                print(json.dumps(world), file=stream, flush=True)
+
+        serve(socket.create_server(host.address), handle)
+    """
+    server = write_script(tmp_path, ATTACH, script)
+    ada, ben = (game.start(each, server=server) for each in ("Ada", "Ben"))
+    wait_until_hosting(ada, ben)
+    ada.ask("saved skipped")
+    ada.expect("save_if_due skipped its last call")
 
 
 @pytest.mark.parametrize("pool", ["concurrent.futures.ProcessPoolExecutor", *long("multiprocessing.Pool")])
