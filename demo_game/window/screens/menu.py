@@ -47,6 +47,8 @@ class Menu(Screen):
         }
         for field in self.fields.values():
             field.end()
+        if error and context.typed:  # the error may ask for a ticket, and Enter must not host a game instead
+            self.first_focus = "ticket"
         self._wants_listing = False
         self._seen: object = None
         self._listed: tuple[failover.ListedGame, ...] = ()

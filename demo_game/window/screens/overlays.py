@@ -207,7 +207,7 @@ class ContinueAloneCard(Card):
             Box(box.x, box.y, box.width, 90),
         )
         lost = self._lost()
-        text = "Checking for missing moves…" if lost is None else "No missing moves detected."
+        text = "Checking for missing moves…" if lost is None else "The others may have newer moves."
         if lost:
             text = (
                 f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "

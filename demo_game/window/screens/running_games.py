@@ -1,6 +1,8 @@
 """Resumable games: the green buttons at the top of the menu, and a dialog that lists them all."""
 
 import time
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from demo_game.play.host_change_text import list_names
@@ -106,7 +108,7 @@ class RunningGames(Card):
             people = _with_whom(page, game, 15.0, room)
             page.write(people, spot.x + 28 + used, y, 15.0, WHITE, room=room, layer=2)
             page.button(f"forget {number}", Box(spot.right + 8, spot.y, 44, spot.height), "×", size=20.0)
-        text = "× removes a game from this list. The others continue without you."
+        text = "× removes a game from this list."
         page.write(text, box.x, box.bottom - 8, 14.0, QUIET, room=box.width - 180, layer=2)
         if len(self._games) > 2 * ROWS:
             left = len(self._games) - self._first - 2 * ROWS
@@ -118,9 +120,41 @@ class RunningGames(Card):
             case ["rejoin", number]:
                 rejoin(self.context, self._games[int(number)])
             case ["forget", number]:
-                self.context.saved.forget(Path(self._games[int(number)].folder))
-                self._games = running_games(self.context.saved)
+                game = self._games[int(number)]
+                self.context.open_overlay(RemoveGame(self.context, game, partial(self._forget, game)))
             case ["more"]:
                 self._first += 2 * ROWS
             case _:
                 super().act(name)
+
+    def _forget(self, game: SavedGame) -> None:
+        self.context.saved.forget(Path(game.folder))
+        self._games = running_games(self.context.saved)
+
+
+class RemoveGame(Card):
+    """Asks the player to confirm removing a saved game from the list."""
+
+    name = "remove game"
+    heading = "Remove this game?"
+    size = (600.0, 300.0)
+
+    def __init__(self, context: ScreenContext, game: SavedGame, remove: Callable[[], None]) -> None:
+        super().__init__(context)
+        self.first_focus = "keep"
+        self._game = game
+        self._remove = remove
+
+    def fill(self, page: Page, box: Box) -> None:
+        text = "The menu will no longer offer it."
+        if self._game.people:
+            text += " If you quit last, the others can continue only without the moves that they have missed."
+        page.paragraph(text, Box(box.x, box.y, box.width, 90))
+        middle = box.bottom - 52
+        page.button("keep", Box(box.x, middle, 250, 54), "Keep it", kind="main")
+        page.button("remove", Box(box.right - 250, middle, 250, 54), "Remove", kind="danger")
+
+    def act(self, name: str) -> None:
+        if name == "remove":
+            self._remove()
+        self.context.back()

@@ -275,7 +275,7 @@ def test_one_of_two_players_plays_on_after_a_crash_but_is_asked_after_a_power_cu
         assert other.table["turn"] == turn, "without a quorum nothing is accepted"
     other.click("alone")
     other.sees_overlay("alone")
-    verdicts = ("No missing moves detected.", "This computer is missing ")
+    verdicts = ("The others may have newer moves.", "This computer is missing ")
     other.see(lambda f: any(t[0].startswith(verdicts) for t in f["texts"]), "whether moves would be lost")
     other.click("continue")
     other.see(lambda f: f["table"]["is_host"] or None, "the host role")

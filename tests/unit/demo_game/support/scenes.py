@@ -309,6 +309,7 @@ def shots() -> Iterator[Shot]:
     yield "menu-running-two", _with_running(2)
     yield "menu-running-many", _with_running(7)
     yield "running-games", _with_running(20, card=True)
+    yield "remove-game", _removing_a_game
     for name, error in _JOIN_ERRORS.items():
         yield name, partial(_joined_in_vain, "T9XB-K7QF-3MDA", error)
     yield "menu-trouble", at(lambda g: Menu(g, "This game is already open in another window."), None)
@@ -521,6 +522,11 @@ def _with_running(count: int, *, card: bool = False) -> Callable[[Game], None]:
         shutil.rmtree(folder)
 
     return show
+
+
+def _removing_a_game(game: Game) -> None:
+    _with_running(4, card=True)(game)
+    game.top.act("forget 0")
 
 
 def _by_mistake(table: Table) -> Callable[[Game], None]:

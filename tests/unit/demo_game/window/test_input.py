@@ -183,6 +183,14 @@ def test_every_menu_control_is_reachable_with_tab(desk: Desk) -> None:
     assert sorted(reached) == sorted(names)
 
 
+def test_a_ticket_can_be_pasted_right_after_a_failed_join(desk: Desk) -> None:
+    desk.game.typed = "K7QF-3MDA"
+    desk.game.show(Menu(desk.game, "No game answered. Ask for a ticket."))
+    desk.clipboard = "failover1-k7qf3mda"
+    desk.game.key("v", control=True)
+    assert desk.game.screen.fields["ticket"].text == desk.clipboard
+
+
 def test_a_pasted_ticket_replaces_the_text_in_full_and_its_end_stays_visible(desk: Desk) -> None:
     desk.game.show(Menu(desk.game))
     desk.press("ticket")

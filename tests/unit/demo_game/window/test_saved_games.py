@@ -69,6 +69,11 @@ def test_saved_games_dialog_lists_all_games_and_can_remove_one(desk: Desk) -> No
     desk.press("all games")
     assert isinstance(desk.game.top, RunningGames)
     desk.press("forget 5")
+    assert "If you quit last" in " ".join(words_on(desk))
+    desk.press("keep")
+    assert len(desk.game.saved.games()) == 6
+    desk.press("forget 5")
+    desk.press("remove")
     assert [game.words for game in desk.game.saved.games()] == [f"round {k}" for k in (5, 4, 3, 2, 1)]
 
 
