@@ -119,4 +119,4 @@ def _describe_vote(status: failover.Status, votes: bool) -> str:
     players = f"{', '.join(others)} and {last}" if others else last
     if votes:
         return f"Voting as a witness for {players}. If one of them crashes, the game continues."
-    return f"Standing by: {players} do not need this witness's vote right now."
+    return f"Standing by: {players} can play without this witness's vote right now."

@@ -14,9 +14,13 @@ def events_between(
     receiver = after.find(me)
     old = _others(before, me)
     new = _others(after, me)
-    for player in old.values():
-        if player.id not in new:
+    arrivals = {(each.seat, each.name): each.id for each in new.values() if each.id not in old}
+    for player in [each for each in old.values() if each.id not in new]:
+        new_id = arrivals.get((player.seat, player.name))
+        if new_id is None or player.is_connected:
             yield _player_changed("left", player, receiver, "was removed" if player.id in kicked else "")
+        else:  # the player has got the seat back with a new member; see `salvage`
+            old[new_id] = player
     for player in new.values():
         if player.id not in old and before.revision:  # the first state is not news
             yield _player_changed("joined", player, receiver)

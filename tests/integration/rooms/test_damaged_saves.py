@@ -12,7 +12,7 @@ import trio
 
 from failover import NotAdmitted, StorageCopied, StorageCorrupt
 from failover.node.bootstrap.archives import archive_storage
-from failover.rooms import MoveRejected, move, saved, saved_rooms
+from failover.rooms import MoveRejected, PlayerChanged, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.machine import RoomMachine
 from failover.rooms.player import link
@@ -76,7 +76,8 @@ async def test_a_player_with_a_damaged_save_gets_the_seat_back_in_a_full_game(pa
     assert any(str(save.path) in each.reason for each in ben.seen(MoveRejected))
     await ben.room.send(Diary.write, "back")
     await trio.sleep(5)
-    ada.seen()
+    changes = [each.change for each in ada.seen(PlayerChanged) if each.name == "Ben"]
+    assert changes == ["joined", "disconnected", "reconnected"]
     assert ada.room.view.lines == ["Ben: gold", "disconnect Ben", "reconnect Ben", "Ben: back"]
     assert old_id not in [each.id for each in ada.room._link.member.members]
     [kept] = [each for each in saved_rooms(FullDiary, everything=True) if each.kind == "damaged"]
