@@ -1,11 +1,13 @@
 """Gives a script's output a destination, even if the player's process has no terminal.
 
 The player's stream is       The script's output goes to
-a terminal, pipe or file     the same one, which the script inherits
-an object, as in IDLE        that object, through a pipe
+a pipe or file               the same one, which the script inherits
+a terminal, or IDLE's shell  that stream, through a pipe
 missing, as under pythonw    `FILE_NAME` in the folder of the saved games, through a pipe
 
-A client of `launch` shares the player's terminal. While it runs, the server's output goes to the file instead.
+A terminal blocks after Ctrl+S, and while text is selected in a Windows console. That must not stop a server, so
+the output then waits in a queue. A client of `launch` inherits the terminal. While it runs, the server's output
+goes to the file instead.
 """
 
 import codecs
@@ -17,16 +19,21 @@ import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from contextlib import ExitStack, contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from failover.logs import player_logger
 from failover.rooms.own_server import rooms_folder
+from failover.util.worker import Worker
 
 FILE_NAME = "server-output.log"
 FILE_SIZE_MAX = 1_000_000
 """A larger file replaces the previous one, whose name ends with ".old"."""
 READ_SIZE = 65_536
+BACKLOG_MAX = 1000
+"""While this many writes wait for a blocked terminal, further output goes to the file."""
+EXIT_WAIT_S = 1.0
 PIPE_ENCODING = "utf-8:backslashreplace"
 
 
@@ -37,7 +44,7 @@ def open_pipes(
     """Yield a pipe's descriptor for each of "stdout" and "stderr" that the script cannot inherit.
 
     Args:
-        is_terminal_taken: If a client may take the terminal, returns whether it has it now.
+        is_terminal_taken: Returns whether a client has the terminal now. Without it, a terminal is inherited.
         is_wanted: Until this completes, the output waits in the pipes. If the result is False, it is discarded.
     """
     with ExitStack() as stack:
@@ -73,20 +80,28 @@ def _forward(
     reader: int, name: str, is_terminal_taken: Callable[[], bool] | None, is_wanted: Future[bool] | None
 ) -> None:
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder("utf-8")("replace"), translate=True)
-    with suppress(OSError), open(reader, "rb", buffering=0) as pipe:
+    with (
+        suppress(OSError),
+        open(reader, "rb", buffering=0) as pipe,
+        Worker("script output", exit_timeout_s=EXIT_WAIT_S) as worker,
+    ):
         if is_wanted is not None and not is_wanted.result():
             return
         while data := pipe.read(READ_SIZE):
             text = decoder.decode(data)
-            if is_terminal_taken is not None and is_terminal_taken():
+            if worker.backlog >= BACKLOG_MAX or (is_terminal_taken is not None and is_terminal_taken()):
                 _append_to_file(text)
-                continue
-            try:
-                stream = getattr(sys, name)
-                stream.write(text)
-                stream.flush()
-            except Exception:  # it is None or closed, or cannot encode the text
-                _append_to_file(text)
+            else:
+                worker.submit(partial(_write, name, text))
+
+
+def _write(name: str, text: str) -> None:
+    try:
+        stream = getattr(sys, name)
+        stream.write(text)
+        stream.flush()
+    except Exception:  # it is None or closed, or cannot encode the text
+        _append_to_file(text)
 
 
 def log_file() -> Path:

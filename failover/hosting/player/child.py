@@ -43,6 +43,7 @@ async def open_child(
     is_wanted: Future[bool] | None = None,
 ) -> AsyncIterator[Child]:
     """Run the script until the block exits. Raises OSError. See `open_pipes` for the last two arguments."""
+    is_terminal_taken = is_terminal_taken or (lambda: False)
     with socket.create_server((LOOPBACK, 0)) as listener, output.open_pipes(is_terminal_taken, is_wanted) as pipes:
         environment = _environment(setting._replace(port=listener.getsockname()[1]), has_pipes=bool(pipes))
         async with open_contained(command.arguments, env=environment, **pipes) as process:
