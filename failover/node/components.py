@@ -36,6 +36,7 @@ from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.forks.key_trust import KeyTrust
 from failover.node.recovery.forks.standings import Standings
 from failover.node.recovery.forks.typed_game import TypedGame
+from failover.node.recovery.overwrites import OverwriteGuard
 from failover.node.recovery.pauses.continuation import Continuation
 from failover.node.recovery.pauses.outage_watch import OutageWatch
 from failover.node.recovery.pauses.stall_watch import StallWatch
@@ -116,7 +117,7 @@ class Components:
         engine.writer = surroundings.open_writer(
             storage, loop.on_stored, self.fail, self.lifecycle.set_storage_error
         )
-        self.incarnation_recorder = IncarnationRecorder(context)
+        self._guard_against_backups()
 
         # Components for membership and peer discovery.
         names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
@@ -202,6 +203,10 @@ class Components:
             self.requests.close,
             self.unreliable.stop,
         )
+
+    def _guard_against_backups(self) -> None:
+        self.incarnation_recorder = IncarnationRecorder(self.context)
+        self.overwrites = OverwriteGuard(self.context)
 
     def _generation_of(self, member: MemberId) -> Generation | None:
         return self.meetings.generation_of(member) or self.search.answers.generation_of(member)

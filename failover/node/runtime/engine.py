@@ -104,6 +104,8 @@ class Engine:
     def __init__(self, core: Core, peers: Peers, transport: Transport, clock: Clock) -> None:
         self._lock = threading.RLock()
         self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
+        self.before_truncation: Callable[[LogIndex], None] = lambda _: None
+        """Called with the first index that a write deletes, before that write is submitted."""
         self.writer: Writer
         self.listener: Listener
         """The receiver of the engine's output.
@@ -435,6 +437,8 @@ class Engine:
         """
         stored_before = self._stored
         if write is not None:
+            if write.truncate_from is not None:
+                self.before_truncation(write.truncate_from)
             self._written, self._is_writing = write.number, True
             try:
                 self.writer.write(write)

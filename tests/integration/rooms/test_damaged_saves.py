@@ -12,6 +12,7 @@ import trio
 
 from failover import NotAdmitted, StorageCopied, StorageCorrupt
 from failover.node.bootstrap.archives import archive_storage
+from failover.node.recovery import overwrites
 from failover.rooms import MoveRejected, PlayerChanged, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.machine import RoomMachine
@@ -303,6 +304,29 @@ async def test_a_player_who_restores_a_backup_gets_the_seat_back_and_keeps_the_b
     await ben.room.send(Diary.write, "back")
     await ada.until(lambda room: "Ben: back" in room.view.lines)
     assert [each.name for each in saved_rooms(FullDiary, given_up=True)] == ["Ben"]
+
+
+@pytest.mark.parametrize("ending", ["close", "crash"])
+async def test_a_backup_that_goes_undetected_leaves_the_other_player_an_archive(party, ending):
+    ada, ben = await party.match(FullDiary, THREE[:2])
+    await ada.close()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))  # from a run that Ada is about to see, so she finds no unknown one
+    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
+    await ada.room.send(Diary.write, "gold")
+    if ending == "crash":
+        await trio.sleep(overwrites.INTERVAL_S)
+    await getattr(ada, ending)()
+    await trio.sleep(3)
+    await ben.close()
+    restore()
+    ben = await party.open(FullDiary, "Ben", save_of("Ben"), at=ben.transport.address)
+    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
+    assert "Ada: gold" not in ada.room.view.lines
+    assert [each.reason for each in ada.seen(MoveRejected)] == [link.OVERWRITTEN]
+    await ada.close()
+    [kept] = saved_rooms(FullDiary, given_up=True)
+    assert "Ada: gold" in (await party.open(FullDiary, "Ada", kept)).room.view.lines
 
 
 def restore_to_new_files(save):
