@@ -126,6 +126,8 @@ def _resolve(statement: _Import, importer: Path, top: Path, roots: list[Path]) -
         roots = list(importer.parents[statement.level - 1 : statement.level])
     elif statement.names[0] == "failover":
         return []
+    elif statement.names[0] in sys.stdlib_module_names and statement.names[0] != top.name:
+        roots = roots[:1]  # the other folders are guesses, which may hold unrelated files
     elif statement.names[0] == top.name:
         roots = [top.parent]
     elif (top / "__init__.py").is_file() and _is_sibling(statement.names[0], top):
@@ -174,7 +176,9 @@ def _parse(text: str) -> _Source:
             source.read_names.add(node.id if isinstance(node, ast.Name) else node.attr)
         elif isinstance(node, ast.Call) and _extends_path(node):
             texts = [each.value for each in ast.walk(node) if isinstance(each, ast.Constant)]
-            paths = [each for each in texts if isinstance(each, str) and not Path(each).is_absolute()]
+            # A leading separator follows a computed folder, as in `folder + "/shared"`. A colon marks a drive.
+            names = {each for each in texts if isinstance(each, str) and ":" not in each}
+            paths = [each.replace("\\", "/").lstrip("/") for each in sorted(names)]
             source.added_paths.extend(["..", *paths, *(f"../{each}" for each in paths if ".." not in each)])
         elif isinstance(node, ast.Import):
             source.imports.extend(_Import(0, tuple(each.name.split("."))) for each in node.names)

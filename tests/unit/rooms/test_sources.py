@@ -84,6 +84,8 @@ def test_a_source_that_cannot_be_read_or_told_from_the_libraries_is_unknown(tmp_
         "sys.path.insert(0, str(Path(__file__).parents[1]))\nfrom common import rules",
         "sys.path.append(os.path.join(ROOT, 'common'))\nimport rules",
         "sys.path.append('../common')\nimport rules",
+        "sys.path.append(ROOT + '/common')\nimport rules",
+        r"sys.path.append('..\\common'); import rules",
     ],
 )
 def test_rules_in_a_sibling_folder_count_if_the_script_extends_its_path(tmp_path, server):
@@ -118,3 +120,12 @@ def test_a_statement_counts_if_importing_its_module_runs_it(tmp_path, statement,
         (tmp_path / "cards.py").write_text(statement.format(number))
         digests.add(file_digest(tmp_path / "rules.py"))
     assert len(digests) == 1 + is_difference
+
+
+def test_a_stray_file_above_the_game_does_not_stand_in_for_a_standard_module(tmp_path):
+    script = tmp_path / "game" / "main.py"
+    script.parent.mkdir()
+    script.write_text("sys.path.insert(0, os.path.dirname(__file__))\nimport random")
+    digest = file_digest(script)
+    (tmp_path / "random.py").write_text("def homework(): ...")
+    assert file_digest(script) == digest
