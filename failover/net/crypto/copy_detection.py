@@ -132,6 +132,10 @@ class CopyDetector:
         previous = self.history.runs[-2]
         return min(self.history.seen_by.get(member, previous), previous)
 
+    def has_missed_previous(self, member: MemberId) -> bool:
+        """Return whether `member` has seen earlier runs, but no record shows that it has seen the previous one."""
+        return self.previous_for(member) < self.history.runs[-2]
+
     def record_seen_by(self, member: MemberId, incarnation: int) -> None:
         """Record that `member` knows of one of this member's runs."""
         seen_by = self.history.seen_by

@@ -11,7 +11,14 @@ from failover.encoding.codec import UnknownKind
 from failover.errors import MalformedBytes
 from failover.ids import MemberId
 from failover.net import frames, message_log
-from failover.net.addresses import Address, AnyAddress, RelayedAddress, has_wrong_relay_sender, ip_of
+from failover.net.addresses import (
+    ADDRESSES_MAX,
+    Address,
+    AnyAddress,
+    RelayedAddress,
+    has_wrong_relay_sender,
+    ip_of,
+)
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.copy_detection import SealedIncarnation
 from failover.net.crypto.handshake import InitiationPayload, ResponsePayload
@@ -547,6 +554,12 @@ class Peer:
         Nothing is sent on the channel until the peer confirms it by sending a valid DATA datagram.
         """
         self.channels.add_provisional(channel)
+        # A peer that takes this member for a backup ignores the RESPONSE. It can explain that only as a
+        # responder, so this member must be able to reach it.
+        may_be_refused = self.context.copy_detector.has_missed_previous(self.member)
+        source, addresses = channel.address, self.addresses
+        if may_be_refused and type(source) is Address and source not in (*addresses.claimed, *addresses.known):
+            addresses.claimed = (source, *addresses.claimed)[:ADDRESSES_MAX]
         self._reset_deadline()
 
     def adopt(self, channel: Channel, source: AnyAddress, now: float, size: int, is_proved: bool) -> None:

@@ -270,3 +270,20 @@ def test_the_number_of_recorded_incarnations_is_bounded():
     assert len(mine.met) == KNOWN_PEERS_MAX
     newest = MemberId((2 * KNOWN_PEERS_MAX - 1).to_bytes(32, "big"))
     assert newest in mine.met and mine.of(MemberId(bytes(32))) == NO_INCARNATION
+
+
+@pytest.mark.parametrize("is_backup", [False, True])
+def test_a_suspected_member_reaches_a_peer_whose_new_address_it_did_not_know(is_backup):
+    network = Network()
+    alice, bob = met_three_times(network)
+    runs = [20, 35, 40] if is_backup else [20, 30, 40]
+    history = RunHistory(runs, {alice.member: 20})
+    bob.peers = bob.build(previous_incarnation=runs[1], incarnation=40, history=history)
+    bob.peers.set_members({alice.member: (Address("10.0.0.99", 7000),), bob.member: (bob.address,)})
+    restarted(alice)
+    alice.peers.set_members({each.member: (each.address,) for each in (alice, bob)})
+    bob.peers.connect(alice.member, network.now)
+    alice.peers.connect(bob.member, network.now)
+    network.run(20)
+    assert (bob.peers.copy_detector.later is not None) == is_backup
+    assert bob.peers.is_connected(alice.member) != is_backup
