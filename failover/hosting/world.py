@@ -39,6 +39,9 @@ Caller = Literal["share_hosting", "open_hosting", "attach"]
 
 SCRIPT_CAPTURE_ATTEMPTS = 3
 """Few scripts have a lock, so another thread can spoil one attempt, and a failure would end the server."""
+FALSE_WORLD = (
+    "the saved %s is false, so `load() or ...` would replace it with a new game; test the result with `is None`"
+)
 SLOW_CAPTURE_S = 0.015
 SLOW_CAPTURES_MAX = 100
 """This many slow saves in a row cause a warning, if each takes longer than the frame before it."""
@@ -93,6 +96,8 @@ class Keeper:
             except Mismatch as error:
                 raise WrongVersion(f"The saved world cannot be loaded: {error}. It is unchanged.") from error
             self._loaded = saves
+            if _is_false_object(world):
+                log.warning(FALSE_WORLD, type(world).__name__)
             return world
 
     def save(self, world: object, saves: SaveQueue | None) -> Reply[None]:
@@ -207,6 +212,12 @@ class Keeper:
                 advice = f"call save_if_due in a game loop; if that is not enough, {advice}"
             message = "each save takes %.0f ms for a world of %d kB, so saving this often slows the game; %s"
             log.warning(message, 1000 * took_s, size // 1000, advice)
+
+
+def _is_false_object(world: object) -> bool:
+    with suppress(Exception):  # its `__len__` may need a transient attribute
+        return type(world).__module__ not in ("builtins", "collections") and not world
+    return False
 
 
 def check_world_arguments(state_types: object, migrate: object) -> None:

@@ -123,9 +123,21 @@ async def test_saving_in_every_frame_sends_a_few_small_changes(arena):
     assert arena.air.carried - before < 200  # the map alone takes 400 datagrams
 
 
+class Session:
+    def __len__(self):
+        return 0
+
+
 class Counter:
     def __init__(self, frame=0):
         self.frame = frame
+
+
+async def test_a_world_that_would_be_taken_for_a_new_game_is_reported(arena, caplog):
+    ada, _ = await arena.gather(2, state_types=[Session])
+    await ada.save(Session())
+    assert isinstance(ada.hosting.load(), Session)
+    assert "the saved Session is false" in caplog.text
 
 
 async def run_loop(program, world, frames, step=1):
