@@ -95,7 +95,8 @@ class Copies:
     def _ask(self, member: Member[RoomView]) -> bool:
         """Send the questions that are due, and return whether there were any."""
         peers = [each for each in member.members if each.id != member.id and not each.is_witness]
-        self._digests = {each.id: self._digests[each.id] for each in peers if each.id in self._digests}
+        current = {each.id for each in peers if each.is_connected or each.id == self._host}  # others may update
+        self._digests = {peer: digest for peer, digest in self._digests.items() if peer in current}
         self._questions = Counter({each.id: self._questions[each.id] for each in peers if each.is_connected})
         due = [peer for peer, count in self._questions.items() if count < QUESTIONS_MAX]
         for peer in due:

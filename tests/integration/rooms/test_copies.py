@@ -9,6 +9,7 @@ import trio
 
 from failover.rooms import RulesDiffer, saved_rooms
 from failover.ui import OverlayModel
+from failover.util.sources import module_digest
 
 RULES = """
 from failover.rooms import Game, move
@@ -115,3 +116,16 @@ async def test_a_player_who_returns_with_the_hosts_copy_is_ranked_as_before(part
     await party.open(copy(10), "Ben", ada.room.code, fitness=lambda: 255)
     await ada.until(lambda room: room.next_host_name == "Ben")
     assert ada.seen(RulesDiffer) == [RulesDiffer("Ben", "Ada")]
+
+
+async def test_a_player_who_has_updated_while_absent_is_not_reported(party, copy):
+    ada, ben = await gather(party, [copy(1), copy(1)])
+    await ben.close()
+    await trio.sleep(5)
+    updated = copy(10)
+    ada.room._link.copies.set_digest(module_digest(sys.modules[updated.__module__]))  # as after a script's restart
+    await trio.sleep(5)
+    assert not ada.room._link.copies.differing
+    await party.open(updated, "Ben", ada.room.code)
+    await trio.sleep(5)
+    assert ada.seen(RulesDiffer) == []
