@@ -28,7 +28,7 @@ FRAME_WAIT_S = 0.25
 """How long a handover waits for the frame that follows `request_frame`. The loop may have stopped."""
 LOOP_STOPPED_S = 2.0
 LOOP_STOPPED = (
-    "save_if_due skipped its last call, so the next host would miss any change that it was to save; "
+    "save_if_due is no longer being called, so the next host may miss the last changes; "
     "call save in a message handler, and before a game loop pauses"
 )
 NO_EFFECT = "this server is no longer the host, so the save had no effect"
@@ -83,7 +83,9 @@ class SaveQueue:
         self._next_frame_at = -math.inf
         self._has_skipped_frame = False
         """Whether the server's world may be newer than `world`."""
-        self._since_frame_s = 0.0
+        self._is_frame_due = False
+        self._since_frame_s: float | None = None
+        """The time since the latest `claim_frame`, or None if the program has since saved by itself."""
         self._has_warned = False
 
     @property
@@ -117,15 +119,18 @@ class SaveQueue:
             if is_due:
                 self._next_frame_at = now + INTERVAL_S
             self._has_skipped_frame = True  # until `add`, because the capture can fail
+            self._is_frame_due = is_due
             self._since_frame_s = 0.0
             return is_due
 
     def watch_loop(self, step_s: float) -> None:
-        """Warn once if no frame follows a skipped one. The owner counts its polls, which excludes a freeze."""
-        self._since_frame_s += step_s
-        is_stopped = self._has_skipped_frame and self._since_frame_s >= LOOP_STOPPED_S
-        if is_stopped and not (self._has_warned or self.stop_reason):
-            self._has_warned = True
+        """Warn once if the frames stop without a last save. The owner counts polls, which excludes a freeze."""
+        with self._lock:
+            if self._since_frame_s is None or self._has_warned or self.stop_reason:
+                return
+            self._since_frame_s += step_s
+            self._has_warned = self._since_frame_s >= LOOP_STOPPED_S
+        if self._has_warned:
             log.warning(LOOP_STOPPED)
 
     def request_frame(self) -> None:
@@ -141,6 +146,9 @@ class SaveQueue:
             self._replace(world)
             reply = self._new_reply()
             waiting = self._waiting
+            if not self._is_frame_due:
+                self._since_frame_s = None
+            self._is_frame_due = False
             was_requested = self.is_frame_requested
             self.is_frame_requested = self._has_skipped_frame = False
         if was_requested:

@@ -181,14 +181,15 @@ async def test_a_handover_does_not_depend_on_a_loop_that_has_stopped(arena):
     assert (await host_among(ben)).world.frame == 1
 
 
-async def test_a_skipped_change_that_no_later_call_saves_is_reported_once(arena, caplog):
+@pytest.mark.parametrize("last_frames", [1, 2])
+async def test_a_loop_that_stops_without_a_last_save_is_reported_once(arena, caplog, last_frames):
     ada, _ = await arena.gather(2, state_types=[Counter])
     world = Counter()
     await run_loop(ada, world, 300)
     await ada.save(world)
     await trio.sleep(10)
     assert LOOP_STOPPED not in caplog.messages
-    await run_loop(ada, world, 2)
+    await run_loop(ada, world, last_frames)
     await trio.sleep(10)
     assert caplog.messages.count(LOOP_STOPPED) == 1
 
