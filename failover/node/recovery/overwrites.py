@@ -35,13 +35,12 @@ class OverwriteGuard:
         self._engine = context.loop.engine
         path = getattr(context.storage, "path", None)
         self._path = path if isinstance(path, Path) and not context.replica.is_witness else None
-        self._committed = 0
         self._has_archived = False
         self._on_archived: Callable[[], None] = lambda: None
         if note := context.storage.get_note(NOTE_COMMITTED):
             index = LogIndex(int(note.split()[0]))
             if note == self._engine.with_core(lambda core, _: _describe_entry(core, index)):
-                self._committed = index
+                self._engine.stored_commit_index = index
         self._engine.before_truncation = self._before_truncation
 
     def watch(self, on_archived: Callable[[], None]) -> None:
@@ -62,15 +61,15 @@ class OverwriteGuard:
             self._engine.with_core(self._store)
 
     def _store(self, core: Core, _now: float) -> None:
-        if core.commit_index > self._committed:
-            self._committed = core.commit_index
+        if core.commit_index > self._engine.stored_commit_index:
+            self._engine.stored_commit_index = core.commit_index
             note = _describe_entry(core, core.commit_index)
             self._engine.writer.run(partial(self._context.storage.set_note, NOTE_COMMITTED, note), lambda _: None)
 
     def _before_truncation(self, first_index: LogIndex) -> None:
         """The writer keeps the order of its jobs, so the archive is complete before the entries are deleted."""
-        if self._path is not None and first_index <= self._committed:
-            self._committed = 0
+        if self._path is not None and first_index <= self._engine.stored_commit_index:
+            self._engine.stored_commit_index = LogIndex(0)
             self._engine.writer.run(partial(self._write_archive, self._path), self._report)
 
     def _write_archive(self, path: Path) -> Path:

@@ -104,6 +104,8 @@ class Engine:
     def __init__(self, core: Core, peers: Peers, transport: Transport, clock: Clock) -> None:
         self._lock = threading.RLock()
         self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
+        self.stored_commit_index = LogIndex(0)
+        """Unlike the core's commit index, this outlasts a restart; see `OverwriteGuard`."""
         self.before_truncation: Callable[[LogIndex], None] = lambda _: None
         """Called with the first index that a write deletes, before that write is submitted."""
         self.writer: Writer

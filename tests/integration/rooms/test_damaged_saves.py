@@ -329,6 +329,24 @@ async def test_a_backup_that_goes_undetected_leaves_the_other_player_an_archive(
     assert "Ada: gold" in (await party.open(FullDiary, "Ada", kept)).room.view.lines
 
 
+async def test_a_backup_that_continues_alone_does_not_replace_later_moves_without_consent(party):
+    ada, ben = await party.match(FullDiary, THREE[:2])
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    await ada.room.send(Diary.write, "gold")
+    for each in (ada, ben):
+        await trio.sleep(3)
+        await each.close()
+    restore()
+    ben = await party.open(FullDiary, "Ben", save_of("Ben"), at=ben.transport.address)
+    await ben.room.continue_alone()
+    await ben.room.send(Diary.write, "alone")
+    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
+    await trio.sleep(20)
+    ada.seen()
+    assert ada.room.is_split
+
+
 def restore_to_new_files(save):
     for file in save.path.parent.glob(f"{save.path.stem}.*"):
         Path(shutil.copy(file, file.with_name("restored"))).replace(file)

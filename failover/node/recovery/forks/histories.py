@@ -96,14 +96,17 @@ class Histories:
         # The peer's figure refers to an earlier report, so it is used only for entries that cannot have changed.
         if not is_in_parent or theirs.matched < log.base_index:
             matched = max(matched, min(theirs.matched, shared.index))
-        if is_in_parent and _is_up_to_date(shared, log):
+        # What this member knows to be committed outranks any inference from a peer, which may run from a backup.
+        committed = max(core.commit_index, self._engine.stored_commit_index)
+        lacks_commits = 0 < matched < self._engine.stored_commit_index
+        if is_in_parent and _is_up_to_date(shared, log) and not lacks_commits:
             # Raft would let the fork's founder overwrite this log, because it had every entry that was committed
             # with this member's help (Raft paper, section 5.4.1). This holds even if the logs cannot be compared.
             matched = max(matched or log.last_index, core.commit_index)
             confirmable = matched
         else:
             own = [each for each in departures if each.generation == generation]
-            confirmable = last_confirmable(log, core.commit_index, self._me, own)
+            confirmable = last_confirmable(log, committed, self._me, own)
         given_up = LogIndex(0)
         listed = theirs.given_up
         # Only a group has an administrator who can speak for all members.
