@@ -11,7 +11,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from failover.ids import LogIndex, Term
 from failover.raft.log import total_size
 from failover.raft.messages import AppendEntries
-from failover.raft.progress import RETRANSMIT_MAX_S, Progress, Sending
+from failover.raft.progress import FAST_RETRANSMIT_BYTES_MAX, RETRANSMIT_MAX_S, Progress, Sending
 from tests.support.tiers import examples
 from tests.unit.raft.support.harness import TIMING, entry
 
@@ -58,10 +58,14 @@ class EveryMessage(RuleBasedStateMachine):
     def the_follower_matches(self, more):
         """Acknowledge an index up to the end of the log. Responses may be late, duplicated or reordered."""
         index = min(self.match + more, self.progress.next_index - 1)
+        is_probe_next = index == self.progress.next_index - 1
         is_news = self.progress.record_match(LogIndex(index), self.now)
         assert is_news == (index > self.match)
         if self.sending is not Sending.REPLICATE:
+            large_probes = [each for each in self.under_way if each[1] > FAST_RETRANSMIT_BYTES_MAX]
             self.doubt(Sending.REPLICATE)
+            if is_probe_next:  # such a probe is still delivering the next entries, and is not sent again
+                self.under_way = large_probes
         self.match = index
         self.under_way = [each for each in self.under_way if each[0] > index]
 
