@@ -114,6 +114,7 @@ class Period:
         with trio.move_on_after(FRAME_WAIT_S):
             while self.saves.is_frame_requested:
                 await self._changed.wait()
+        self.saves.give_up_frame()
 
     async def flush(self) -> None:
         """Wait until every save has its reply."""

@@ -175,6 +175,7 @@ class HostRole:
         period = self.period
         if period is None or not period.host.is_running():
             return
+        await period.wait_for_frame()
         period.saves.stop(StopReason.CLOSED.value)
         began = trio.current_time()
         with trio.move_on_after(SLOW_SAVE_S) as first_wait:

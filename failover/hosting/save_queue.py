@@ -28,8 +28,8 @@ FRAME_WAIT_S = 0.25
 """How long a handover waits for the frame that follows `request_frame`. The loop may have stopped."""
 LOOP_STOPPED_S = 2.0
 LOOP_STOPPED = (
-    "save_if_due is no longer being called, so the next host may miss the last changes; "
-    "call save in a message handler, and before a game loop pauses"
+    "no save has followed the last call of save_if_due, so the next host may miss the latest changes; "
+    "call save in a message handler or a slow loop, and before a game loop pauses or closes"
 )
 NO_EFFECT = "this server is no longer the host, so the save had no effect"
 UNCONFIRMED = "this server stopped being the host during the save; the next host may or may not have loaded it"
@@ -126,11 +126,21 @@ class SaveQueue:
     def watch_loop(self, step_s: float) -> None:
         """Warn once if the frames stop without a last save. The owner counts polls, which excludes a freeze."""
         with self._lock:
-            if self._since_frame_s is None or self._has_warned or self.stop_reason:
+            if self._since_frame_s is None or self.stop_reason:
                 return
             self._since_frame_s += step_s
-            self._has_warned = self._since_frame_s >= LOOP_STOPPED_S
-        if self._has_warned:
+            has_stopped = self._since_frame_s >= LOOP_STOPPED_S
+        if has_stopped:
+            self._warn_of_stopped_loop()
+
+    def give_up_frame(self) -> None:
+        """Warn once if the frame that `request_frame` has asked for has not come."""
+        if self.is_frame_requested and not self.stop_reason:
+            self._warn_of_stopped_loop()
+
+    def _warn_of_stopped_loop(self) -> None:
+        if not self._has_warned:
+            self._has_warned = True
             log.warning(LOOP_STOPPED)
 
     def request_frame(self) -> None:

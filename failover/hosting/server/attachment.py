@@ -401,6 +401,8 @@ class _ChildHost(ServerHost):
 
     def _finish_saves(self) -> None:
         if not self._is_forked:
+            if self._ended is None:
+                self._wait_for_frame()
             self._flush()
             with suppress(TimeoutError):
                 (self._ended or self._saves.latest_reply()).exception(EXIT_WAIT_S)
@@ -447,6 +449,7 @@ class _ChildHost(ServerHost):
         self._saves.request_frame()
         with self._save_due:
             self._save_due.wait_for(lambda: not self._saves.is_frame_requested, FRAME_WAIT_S)
+        self._saves.give_up_frame()
 
     def _flush(self) -> None:
         with self._flush_lock:

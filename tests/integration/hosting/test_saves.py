@@ -194,6 +194,18 @@ async def test_a_loop_that_stops_without_a_last_save_is_reported_once(arena, cap
     assert caplog.messages.count(LOOP_STOPPED) == 1
 
 
+@pytest.mark.parametrize("is_loop_running", [False, True])
+async def test_closing_saves_or_reports_the_frames_that_were_skipped(arena, nursery, caplog, is_loop_running):
+    ada, ben = await arena.gather(2, state_types=[Counter])
+    world = Counter()
+    await run_loop(ada, world, 4)
+    if is_loop_running:
+        nursery.start_soon(run_loop, ada, world, 5)
+    await ada.laptop.close()
+    assert ((await host_among(ben)).world.frame >= 4) == is_loop_running
+    assert (LOOP_STOPPED in caplog.messages) != is_loop_running
+
+
 async def test_a_skipped_save_neither_hides_a_failing_one_nor_revives_a_former_server(arena):
     ada, ben = await arena.gather(2)
     epoch = ada.epoch

@@ -191,7 +191,7 @@ def test_a_handler_whose_last_save_is_skipped_is_reported(game, tmp_path):
     ada, ben = (game.start(each, server=server) for each in ("Ada", "Ben"))
     wait_until_hosting(ada, ben)
     ada.ask("saved skipped")
-    ada.expect("save_if_due is no longer being called")
+    ada.expect("no save has followed the last call of save_if_due")
 
 
 @pytest.mark.parametrize("pool", ["concurrent.futures.ProcessPoolExecutor", *long("multiprocessing.Pool")])
