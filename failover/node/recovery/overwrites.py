@@ -19,6 +19,7 @@ from failover.ids import LogIndex
 from failover.node.bootstrap.join_client import known_cluster
 from failover.node.runtime.context import NodeContext
 from failover.raft.core import Core
+from failover.util.trio_tools import ki_protected
 
 log = logging.getLogger("failover")
 
@@ -27,6 +28,7 @@ NOTE_COMMITTED = "committed"
 INTERVAL_S = 10.0
 
 
+@ki_protected
 class OverwriteGuard:
     """Does nothing for a member without a storage file."""
 
