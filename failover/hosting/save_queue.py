@@ -81,8 +81,6 @@ class SaveQueue:
         self._number = 0
         self._paced_until = -math.inf
         self._next_frame_at = -math.inf
-        self._has_skipped_frame = False
-        """Whether the server's world may be newer than `world`."""
         self._is_frame_due = False
         self._since_frame_s: float | None = None
         """The time since the latest `claim_frame`, or None if the program has since saved by itself."""
@@ -118,7 +116,6 @@ class SaveQueue:
             is_due = self.is_frame_requested or (now >= self._next_frame_at and not self.is_pending)
             if is_due:
                 self._next_frame_at = now + INTERVAL_S
-            self._has_skipped_frame = True  # until `add`, because the capture can fail
             self._is_frame_due = is_due
             self._since_frame_s = 0.0
             return is_due
@@ -144,9 +141,12 @@ class SaveQueue:
             log.warning(LOOP_STOPPED)
 
     def request_frame(self) -> None:
-        """Make the next frame due if one was skipped. `add` resets `is_frame_requested`, and calls `on_due`."""
+        """Make a game loop's next frame due. `add` resets `is_frame_requested`, and calls `on_due`.
+
+        This holds even if the last frame was saved, because another thread may have changed the world since.
+        """
         with self._lock:
-            self.is_frame_requested = self._has_skipped_frame
+            self.is_frame_requested = self._since_frame_s is not None
 
     def add(self, world: bytes) -> Reply[None]:
         """Replace the waiting save. A world that has not changed is not sent again."""
@@ -160,7 +160,7 @@ class SaveQueue:
                 self._since_frame_s = None
             self._is_frame_due = False
             was_requested = self.is_frame_requested
-            self.is_frame_requested = self._has_skipped_frame = False
+            self.is_frame_requested = False
         if was_requested:
             self._on_due()
         if waiting is not None and not waiting.is_scheduled:

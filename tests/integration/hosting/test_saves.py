@@ -164,14 +164,17 @@ async def test_a_game_loop_encodes_only_the_saves_that_are_sent(arena, step):
     assert (await host_among(ben)).world.frame == last_encoded
 
 
-async def test_a_handover_waits_for_the_frames_that_a_loop_has_skipped(arena):
+@pytest.mark.parametrize("frames", [1, 4])
+async def test_a_handover_waits_for_the_next_frame_whether_or_not_the_last_one_was_saved(arena, frames):
     ada, ben = await arena.gather(2, state_types=[Counter])
     world = Counter()
-    await run_loop(ada, world, 4)
+    await run_loop(ada, world, frames)
     assert ada.hosting.load().frame == 1
+    world.frame = 100  # as by a message handler, between two frames
     ada.hosting.hand_over("Ben")
+    await trio.sleep(0.1)
     await run_loop(ada, world, 60)
-    assert (await host_among(ben)).world.frame >= 4
+    assert (await host_among(ben)).world.frame >= 100
 
 
 async def test_a_handover_does_not_depend_on_a_loop_that_has_stopped(arena):
