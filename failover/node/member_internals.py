@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Protocol
 
-from failover.ids import Epoch, LogIndex, MemberId
+from failover.ids import Epoch, Generation, LogIndex, MemberId
 from failover.messages import SlowCall
 from failover.net.addresses import Address, AnyAddress, RelayedAddress
 from failover.net.datagram import FRAMES_SIZE_MAX
@@ -87,6 +87,10 @@ class MemberInternals:
     def record_kick(self, index: int, name: str) -> None:
         """Add a person who is not a member to `GenerationMet.kicked`, for forks before the entry at `index`."""
         self._parts.meetings.kicks.record(LogIndex(index), name)
+
+    @property
+    def generation(self) -> Generation:
+        return self._parts.engine.generation
 
     def watch_refusals(self, on_refused: Callable[[str, str], None]) -> None:
         self._parts.approval.on_unsuitable = on_refused

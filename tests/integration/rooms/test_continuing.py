@@ -194,3 +194,19 @@ async def test_requests_that_have_waited_in_the_socket_start_no_game(party):
 async def test_the_loss_names_a_newer_copy_that_this_member_would_not_follow(party):
     ben, _ = await without_ada(party, settings=Settings(rejoins=False))
     assert offer(ben).loss == "You lose any moves that only Cyn or the missing players have."
+
+
+async def test_a_move_that_only_the_lost_host_has_is_sent_again_after_continuing_alone(party, monkeypatch):
+    ada, ben, cyn = await party.match(Table)
+    with monkeypatch.context() as patch:
+        patch.setattr(cyn.room._link.member._parts.engine._core._follower_role, "on_append", lambda *_: None)
+        reply = cyn.room.send(Diary.write, "answered")
+        await ada.until(lambda room: "Cyn: answered" in room.view.lines)
+        await trio.sleep(0.1)
+        for each in (ada, ben):
+            await each.crash()
+    await cyn.until(lambda room: room.is_paused)
+    await cyn.room.continue_alone()
+    with trio.fail_after(10):
+        await reply
+    assert moves(cyn) == ["answered"]
