@@ -476,6 +476,27 @@ class CompressedSnapshot(messages.InstallSnapshot):
     """An `InstallSnapshot` whose transfer is a zlib stream. `size` is what that stream expands to."""
 
 
+CHECKPOINTS_MAX = 64
+
+
+@immutable
+class Checkpoint:
+    """The position of one log entry."""
+
+    index: LogIndex
+    term: Term
+
+
+@immutable
+class LogCheckpoints:
+    """Some of the sender's committed entries, which it sends to each new process of a peer, and before a snapshot.
+
+    See `node.runtime.checkpoints`.
+    """
+
+    checkpoints: Annotated[tuple[Checkpoint, ...], MaxSize(CHECKPOINTS_MAX)]
+
+
 JOINER_KINDS: frozenset[type] = frozenset(
     {JoinRequest, JoinAsWitness, JoinAccepted, JoinRefused, JoinPending, JoinPaused}
     | {RejoinRequest, RejoinAccepted, Lineage, LineageV1}
@@ -494,6 +515,7 @@ ONE_WAY_KINDS: frozenset[type] = frozenset(
         SlowCall,
         Waiting,
         GenerationEnded,
+        LogCheckpoints,
     }
 )
 """Routine messages that get no reply. The silence after one of them is no sign of a broken path."""
@@ -534,5 +556,6 @@ WIRE = Codec(
         94: SlowCall,
         95: CompressedAppend,
         96: CompressedSnapshot,
+        97: LogCheckpoints,
     }
 )

@@ -4,8 +4,8 @@ TYPE_DATA = 4
 TYPE_EXIT_NOTICE = 5
 VERSION = 1
 """The version in every datagram's header, and the lowest that a handshake can choose."""
-COMPRESSING_VERSION = 2
-"""The highest version that a handshake can choose. It adds `CompressedAppend` and `CompressedSnapshot`."""
+VERSION_2 = 2
+"""The highest version that a handshake can choose. It adds the compressed messages and `LogCheckpoints`."""
 EXIT_NOTICE_HEADER = bytes([TYPE_EXIT_NOTICE, VERSION, 0, 0])
 """The header of an exit notice, the datagram that reports that a member's process has died.
 

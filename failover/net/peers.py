@@ -21,7 +21,6 @@ from failover.net.crypto.copy_detection import (
     seal_incarnation,
 )
 from failover.net.datagram import (
-    COMPRESSING_VERSION,
     DATAGRAM_SIZE_MAX,
     EXIT_NOTICE_HEADER,
     EXIT_NOTICE_SIZE,
@@ -31,6 +30,7 @@ from failover.net.datagram import (
     TYPE_DATA,
     TYPE_EXIT_NOTICE,
     VERSION,
+    VERSION_2,
 )
 from failover.net.frames import HEADER_SIZE_MAX
 from failover.net.peer.context import NetContext, PeerRole
@@ -601,11 +601,11 @@ class Peers:
         peer = self._members.get(member) or self._contacts.get(member)
         return peer is not None and peer.is_connected
 
-    def reads_compressed(self, member: MemberId) -> bool:
-        """Return whether the member's current process has offered `COMPRESSING_VERSION`."""
+    def supports_version_2(self, member: MemberId) -> bool:
+        """Return whether the member's current process has offered `VERSION_2`."""
         peer = self._members.get(member)
         channel = None if peer is None else peer.channels.sending
-        return channel is not None and channel.version >= COMPRESSING_VERSION
+        return channel is not None and channel.version >= VERSION_2
 
     def latency_s(self, member: MemberId) -> float | None:
         """Return the shortest of the last few round-trip times to a member, or None if there is no sample.

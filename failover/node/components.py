@@ -29,6 +29,7 @@ from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
+from failover.node.recovery.conflicts import ConflictWatch
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.forks.game_search import GameSearch
 from failover.node.recovery.forks.generation_meetings import GenerationMeetings
@@ -36,7 +37,6 @@ from failover.node.recovery.forks.generations import Generations
 from failover.node.recovery.forks.key_trust import KeyTrust
 from failover.node.recovery.forks.standings import Standings
 from failover.node.recovery.forks.typed_game import TypedGame
-from failover.node.recovery.overwrites import OverwriteGuard
 from failover.node.recovery.pauses.continuation import Continuation
 from failover.node.recovery.pauses.outage_watch import OutageWatch
 from failover.node.recovery.pauses.stall_watch import StallWatch
@@ -117,7 +117,6 @@ class Components:
         engine.writer = surroundings.open_writer(
             storage, loop.on_stored, self.fail, self.lifecycle.set_storage_error
         )
-        self._guard_against_backups()
 
         # Components for membership and peer discovery.
         names = DnsCache(surroundings.resolve, clock, allow_loopback=transport.is_on_loopback)
@@ -162,6 +161,7 @@ class Components:
         self.generations = Generations(
             context, self.requests, self.directory, self.divergence, is_group=startup.is_group
         )
+        self._guard_against_backups()
         self.stalls = StallWatch(context, lambda: self.host_changes.term)
         self.meetings = GenerationMeetings(
             context, self.directory, self.generations, TypedGame(clock, self._generation_of)
@@ -206,7 +206,7 @@ class Components:
 
     def _guard_against_backups(self) -> None:
         self.incarnation_recorder = IncarnationRecorder(self.context)
-        self.overwrites = OverwriteGuard(self.context)
+        self.conflicts = ConflictWatch(self.context, self.directory, self.generations)
 
     def _generation_of(self, member: MemberId) -> Generation | None:
         return self.meetings.generation_of(member) or self.search.answers.generation_of(member)

@@ -95,9 +95,6 @@ class MemberInternals:
     def watch_refusals(self, on_refused: Callable[[str, str], None]) -> None:
         self._parts.approval.on_unsuitable = on_refused
 
-    def watch_overwrites(self, on_archived: Callable[[], None]) -> None:
-        self._parts.overwrites.watch(on_archived)
-
     def guard_snapshots(self, may_store: Callable[[Any], bool]) -> None:
         self._parts.snapshots.may_store = may_store
 

@@ -159,7 +159,7 @@ class Node:
             nursery.start_soon(parts.short_codes.run)
             nursery.start_soon(others.search_for_host)
             nursery.start_soon(parts.meetings.run)
-            nursery.start_soon(parts.overwrites.run)
+            nursery.start_soon(parts.conflicts.run)
             nursery.start_soon(parts.generations.finish_rejoin)
             nursery.start_soon(others.names.keep_refreshing, others.names_of_missing, others.retry)
             if parts.lan_search is not None:
@@ -291,7 +291,7 @@ class Node:
             with trio.CancelScope(shield=True):
                 await self._give_up_role_and_vote()
             if not parts.lifecycle.is_over.is_set():
-                parts.overwrites.store_commit_index()
+                parts.conflicts.store()
                 parts.engine.with_core(Core.close)
                 parts.loop.flush()
         finally:

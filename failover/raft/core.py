@@ -471,8 +471,11 @@ class Core:
 
     # --- forced recovery after quorum loss ---
 
-    def recovery_blocker(self, now: float) -> str:
-        """Return why forced recovery (`begin_generation`) is not allowed now, or "" if it is allowed."""
+    def recovery_blocker(self, now: float, *, may_lead: bool = False) -> str:
+        """Return why forced recovery (`begin_generation`) is not allowed now, or "" if it is allowed.
+
+        `may_lead` also allows it for a leader that is the only voter, because no other member relies on its lease.
+        """
         self.tick(now)
         state, membership = self._state, self._state.log.membership
         if membership is None or state.installing is not None or state.is_recovering:
@@ -481,6 +484,8 @@ class Core:
             return "its membership is ending"
         if state.is_witness:
             return "a witness has no application"
+        if may_lead and state.leader == state.me and membership.all_voters == {state.me}:
+            return ""
         if state.leader is not None:
             return "there is a host"
         if self._candidate_role.quorum_loss is None or state.promise.withheld_until() > now:
@@ -499,7 +504,7 @@ class Core:
 
         The new generation starts in the next term, or in `term_min` if that is higher.
         """
-        assert not self.recovery_blocker(now)
+        assert not self.recovery_blocker(now, may_lead=True)
         state = self._state
         self._follower_role.leader_commit_index = LogIndex(0)
         # The new term and the new membership entry reach the disk in the same write.

@@ -48,7 +48,7 @@ from failover.net import addresses
 from failover.net.addresses import Address
 from failover.net.crypto import cookies
 from failover.net.crypto.copy_detection import NO_INCARNATION, SEAL_SIZE, SealedIncarnation
-from failover.net.datagram import COMPRESSING_VERSION, DATAGRAM_SIZE_MAX, VERSION
+from failover.net.datagram import DATAGRAM_SIZE_MAX, VERSION, VERSION_2
 
 TYPE_INITIATION, TYPE_RESPONSE = 1, 2
 HANDSHAKE_SIZE = DATAGRAM_SIZE_MAX
@@ -116,7 +116,7 @@ class InitiationPayload:
     @property
     def chosen_version(self) -> int:
         """The highest protocol version that both sides support, if they have one in common."""
-        return min(self.version_max, COMPRESSING_VERSION)
+        return min(self.version_max, VERSION_2)
 
     def pack(self) -> bytes:
         """Encode the payload, zero-padded to 1,016 bytes."""

@@ -12,7 +12,7 @@ from failover.net.addresses import AnyAddress, RelayedAddress, has_wrong_relay_s
 from failover.net.crypto import cookies, handshake, noise
 from failover.net.crypto.channel import Channel
 from failover.net.crypto.cookies import ReceivedCookies
-from failover.net.datagram import COMPRESSING_VERSION, VERSION
+from failover.net.datagram import VERSION, VERSION_2
 from failover.net.peer.context import NetContext
 from failover.net.peer.paths import Paths
 from failover.net.rate_limit import TokenBucket
@@ -259,7 +259,7 @@ class HandshakeInitiator:
             previous_incarnation=context.copy_detector.previous_for(self._member),
             attempt=context.attempt_number,
             version_min=VERSION,
-            version_max=COMPRESSING_VERSION,
+            version_max=VERSION_2,
             secrets_version=secrets.version,
             generation=context.generation,
             invite_id=credentials.invite_id,
@@ -347,7 +347,7 @@ class HandshakeInitiator:
         if payload.met.incarnation:
             context.copy_detector.on_own_incarnation_reported(self._member, payload.met)
             return
-        if not VERSION <= payload.version <= COMPRESSING_VERSION or not self._accept(payload, source, now):
+        if not VERSION <= payload.version <= VERSION_2 or not self._accept(payload, source, now):
             context.counters["response: refused"] += 1
             return
         channel = Channel(

@@ -8,7 +8,8 @@ from collections.abc import Iterable
 from typing import cast
 
 from failover.encoding.codec import Codec
-from failover.ids import LogEnd, LogIndex, Term, immutable
+from failover.ids import Generation, LogEnd, LogIndex, Term, immutable
+from failover.messages import Checkpoint
 from failover.raft.effects import SnapshotMeta
 from failover.state.log_records import TermEnd
 from failover.storage.contract import Storage, Stored
@@ -23,6 +24,8 @@ NOTE_TERMS = "terms"
 """Where the latest terms end in that snapshot. The first item is the snapshot's own last entry."""
 NOTE_KICKS = "kicks"
 """The latest removals in this member's history."""
+NOTE_CHECKPOINTS = "checkpoints"
+"""Some of the entries that this member knew to be committed, and in which generation."""
 OWN_TERMS_MAX = 64
 KICKS_MAX = 16
 LOG_ENDS_MAX = 32
@@ -59,7 +62,27 @@ class _Kicks:
     kicks: tuple[Kick, ...]
 
 
-_CODEC = Codec({1: _LogEnds, 2: _LastMove, 3: _Terms, 4: _Kicks})
+@immutable
+class _Checkpoints:
+    generation: Generation
+    checkpoints: tuple[Checkpoint, ...]
+
+
+_CODEC = Codec({1: _LogEnds, 2: _LastMove, 3: _Terms, 4: _Kicks, 5: _Checkpoints})
+
+
+def encode_checkpoints(generation: Generation, checkpoints: tuple[Checkpoint, ...]) -> bytes:
+    """Return the value for `NOTE_CHECKPOINTS`."""
+    return _CODEC.encode(_Checkpoints(generation, checkpoints))
+
+
+def stored_checkpoints(storage: Storage, generation: Generation) -> tuple[Checkpoint, ...]:
+    """Return the items of `NOTE_CHECKPOINTS`, unless they are from another generation."""
+    if note := storage.get_note(NOTE_CHECKPOINTS):
+        found = cast(_Checkpoints, _CODEC.decode_untrusted(note))
+        if found.generation == generation:
+            return found.checkpoints
+    return ()
 
 
 def encode_kicks(kicks: tuple[Kick, ...]) -> bytes:

@@ -338,11 +338,11 @@ class Snapshots:
     async def _send(self, member: MemberId, term: Term) -> None:
         async with self._copying:
             copy = await self._get_copy()
-            if copy is not None and copy.smallest is None and self._reads_compressed(member):
+            if copy is not None and copy.smallest is None and self._supports_version_2(member):
                 copy.smallest = await self._compress(copy.source)
         if copy is not None:
             meta, source = copy.meta, copy.source
-            if copy.smallest is not None and self._reads_compressed(member):  # the member may have restarted
+            if copy.smallest is not None and self._supports_version_2(member):  # the member may have restarted
                 source = copy.smallest
             kind = InstallSnapshot if source is copy.source else CompressedSnapshot
             header = kind(
@@ -380,8 +380,8 @@ class Snapshots:
                 return self._copy
         return None
 
-    def _reads_compressed(self, member: MemberId) -> bool:
-        return self._loop.engine.with_peers(lambda peers, _: peers.reads_compressed(member))
+    def _supports_version_2(self, member: MemberId) -> bool:
+        return self._loop.engine.with_peers(lambda peers, _: peers.supports_version_2(member))
 
     async def _compress(self, source: FileSource) -> FileSource:
         """Return a compressed copy, or `source` if that saves nothing or the copy cannot be written."""

@@ -26,13 +26,14 @@ from typing import Any, Protocol
 
 from failover.errors import MalformedBytes
 from failover.ids import Generation, LogIndex, MemberId, Term
-from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE, CompressedAppend
+from failover.messages import CORE_KINDS, ONE_WAY_KINDS, WIRE, CompressedAppend, LogCheckpoints
 from failover.net import compression, message_log
 from failover.net.addresses import AnyAddress
 from failover.net.crypto.handshake import TYPE_INITIATION
 from failover.net.peers import Peers
 from failover.net.sockets import Transport
 from failover.net.transfers.protocol import BATCH_SIZE_MAX
+from failover.node.runtime.checkpoints import Checkpoints
 from failover.node.runtime.disk_writer import Done, Job, Writer
 from failover.node.runtime.surroundings import Clock
 from failover.raft.core import Core
@@ -104,10 +105,7 @@ class Engine:
     def __init__(self, core: Core, peers: Peers, transport: Transport, clock: Clock) -> None:
         self._lock = threading.RLock()
         self._core, self._peers, self._transport, self._clock = core, peers, transport, clock
-        self.stored_commit_index = LogIndex(0)
-        """Unlike the core's commit index, this outlasts a restart; see `OverwriteGuard`."""
-        self.before_truncation: Callable[[LogIndex], None] = lambda _: None
-        """Called with the first index that a write deletes, before that write is submitted."""
+        self.checkpoints = Checkpoints()
         self.writer: Writer
         self.listener: Listener
         """The receiver of the engine's output.
@@ -234,6 +232,7 @@ class Engine:
         """
         with self._lock:
             self._awaiting_write.clear()
+            self.checkpoints.conflicts.clear()
             for call in list(self.calls):
                 if isinstance(call, partial) and call.func == self.listener.on_message:
                     self.calls.remove(call)
@@ -343,9 +342,15 @@ class Engine:
         """Pass the received messages to the Raft core. Return the time, as read after all of them had arrived."""
         core, peers, now = self._core, self._peers, self._clock()
         message: Any
+        for member in peers.restarted:
+            self.checkpoints.conflicts.discard(member)
+            self._send_checkpoints(member, now)
         for sender, message in peers.inbox:
             if type(message) is CompressedAppend and sender not in self.departed:
                 self._deliver_compressed(sender, message, now)
+            elif type(message) is LogCheckpoints and sender not in self.departed:
+                self.checkpoints.update(core, now)
+                self.checkpoints.compare(sender, message.checkpoints)
             elif type(message) not in _CORE_KINDS or sender in self.departed:
                 self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif type(message) is InstallSnapshot:
@@ -354,7 +359,7 @@ class Engine:
                 self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif message.term > core.term + TERMS_AHEAD_MAX:
                 self.counters["message: term far ahead"] += 1
-            else:
+            elif self.checkpoints.admits(sender, message, core):
                 core.receive(sender, message, now)
         peers.inbox.clear()
         if peers.has_pending_input or peers.restarted:
@@ -372,8 +377,12 @@ class Engine:
             self.counters["message: malformed"] += 1
         elif message.term > self._core.term + TERMS_AHEAD_MAX:
             self.counters["message: term far ahead"] += 1
-        else:
+        elif self.checkpoints.admits(sender, message, self._core):
             self._core.receive(sender, message, now)
+
+    def _send_checkpoints(self, member: MemberId, now: float) -> None:
+        if self._peers.supports_version_2(member) and (own := self.checkpoints.update(self._core, now)):
+            self._peers.send(member, LogCheckpoints(own), now, is_one_way=True)
 
     def _deliver_rare_inputs(self, now: float) -> None:
         core, peers = self._core, self._peers
@@ -382,7 +391,7 @@ class Engine:
             self.defer("message: inbox full", self.listener.on_joiner_message, sender, message)
         for sender, message, received in _drain(peers.snapshot_inbox):
             is_plausible = isinstance(message, InstallSnapshot) and message.term <= core.term + TERMS_AHEAD_MAX
-            if is_plausible and sender not in self.departed:
+            if is_plausible and sender not in self.departed and self.checkpoints.admits(sender, message, core):
                 core.receive(sender, message, now)
                 self._flush(now, received)
         for member, arrived in _drain(peers.snapshots_done):
@@ -407,6 +416,7 @@ class Engine:
                 self.lease = (None, -math.inf)
             for member in effects.send_snapshot:
                 self._cancel_appends(member, now)
+                self._send_checkpoints(member, now)
             self._send(effects.messages_now, now)
             has_more = self._write(effects.write, effects.messages_after_store, now)
             self._publish(now)
@@ -439,8 +449,6 @@ class Engine:
         """
         stored_before = self._stored
         if write is not None:
-            if write.truncate_from is not None:
-                self.before_truncation(write.truncate_from)
             self._written, self._is_writing = write.number, True
             try:
                 self.writer.write(write)
@@ -476,7 +484,7 @@ class Engine:
         if append.prev_log_index >= append.commit_index:
             return False
         membership = self._core.log.membership
-        return membership is not None and to in membership.learners and self._peers.reads_compressed(to)
+        return membership is not None and to in membership.learners and self._peers.supports_version_2(to)
 
 
 def _compress(encoded: bytes) -> bytes:

@@ -64,10 +64,6 @@ SEAT_NOT_FOUND = (
     "You are joining as a new player, because that saved game no longer leads to a seat. It can get one back only "
     "once."
 )
-OVERWRITTEN = (
-    "Another player has restored a backup, which lacks some of your moves. Your own copy is now among all saved "
-    "games."
-)
 SEAT_IN_USE = "Your seat is in use, from another copy of this saved game. Play there, or close that game first."
 HOST_CANNOT_RECLAIM = (
     "Your saved game is unusable, and the host's copy of the game is too old to give your seat back. Ask the host "
@@ -185,8 +181,6 @@ class Link:
         self._stored_index = member.status().durable_index
         self.connectivity.on_opened(member)
         MemberInternals(member).watch_refusals(self.on_refused)
-        overwritten = MoveRejected("rejoin", OVERWRITTEN)
-        MemberInternals(member).watch_overwrites(lambda: self.notifier.announce(overwritten))
         MemberInternals(member).guard_snapshots(self._may_store_snapshot)
 
     async def run(self) -> None:

@@ -237,3 +237,26 @@ async def test_a_corrupt_incarnation_record_raises_storage_corrupt(three):
     three.storages[1].set_note(NOTE_INCARNATIONS, b"x" * 65)
     with pytest.raises(failover.StorageCorrupt, match="last started is corrupt"):
         await three.open(1)
+
+
+async def test_a_member_keeps_its_commands_from_an_undetected_backup_until_it_continues_alone(world, caplog):
+    storage = MemoryStorage()
+    own_storage = MemoryStorage()
+    founder = await world.open(create=True, name="founder", storage=storage)
+    await until(lambda: founder.member.is_host)
+    ticket = await founder.member.invite()
+    await (await world.open(ticket=ticket, storage=own_storage)).close()
+    await until(lambda: voters(founder) == 1)
+    backup = deepcopy(storage)
+    intact = await world.open(storage=own_storage)
+    await intact.member.request(b"forgotten by the backup")
+    await intact.close()
+    await founder.close()
+    await world.open(storage=backup, at=founder.address)
+    intact = await world.open(storage=own_storage)
+    await until(lambda: "ignoring founder" in caplog.text and intact.events(failover.QuorumLost))
+    await trio.sleep(10)
+    assert not intact.events(failover.GenerationBegan)
+    await intact.member.continue_alone()
+    await until(lambda: any(each.is_split for each in intact.events(failover.GenerationMet)))
+    assert intact.member.state == (b"forgotten by the backup",)

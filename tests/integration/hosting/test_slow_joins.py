@@ -65,8 +65,8 @@ async def test_an_incompressible_world_is_only_sampled(arena, route, monkeypatch
 
 
 async def test_a_peer_that_offers_only_version_1_gets_the_world_uncompressed(arena, route, monkeypatch):
-    monkeypatch.setattr(initiator, "COMPRESSING_VERSION", 1)
-    monkeypatch.setattr(handshake, "COMPRESSING_VERSION", 1)
+    monkeypatch.setattr(initiator, "VERSION_2", 1)
+    monkeypatch.setattr(handshake, "VERSION_2", 1)
     assert await time_join(arena, TEXT, route) > UNCOMPRESSED_S
 
 

@@ -12,7 +12,6 @@ import trio
 
 from failover import NotAdmitted, StorageCopied, StorageCorrupt
 from failover.node.bootstrap.archives import archive_storage
-from failover.node.recovery import overwrites
 from failover.rooms import MoveRejected, PlayerChanged, move, saved, saved_rooms
 from failover.rooms.host import referee
 from failover.rooms.machine import RoomMachine
@@ -20,6 +19,7 @@ from failover.rooms.player import link
 from failover.rooms.protocol import commands
 from failover.storage.inspection import inspect_storage
 from failover.storage.sqlite import SqliteStorage
+from tests.integration.rooms.support.backups import back_up
 from tests.unit.rooms.support.games import Diary, OpenDiary
 
 THREE = ("Ada", "Ben", "Cyn")
@@ -279,17 +279,6 @@ async def test_an_interrupted_recovery_continues_with_the_member_that_was_admitt
     assert save_of("Ben").players == THREE
 
 
-def back_up(save):
-    """Return a function that restores the files in place, so that only a peer can detect the backup."""
-    files = {each: each.read_bytes() for each in save.path.parent.glob(f"{save.path.stem}.*")}
-
-    def restore():
-        for file, data in files.items():
-            file.write_bytes(data)
-
-    return restore
-
-
 async def test_a_player_who_restores_a_backup_gets_the_seat_back_and_keeps_the_backup(party):
     ada, _, save = await match_without_ben(party)
     restore = back_up(save)
@@ -304,47 +293,6 @@ async def test_a_player_who_restores_a_backup_gets_the_seat_back_and_keeps_the_b
     await ben.room.send(Diary.write, "back")
     await ada.until(lambda room: "Ben: back" in room.view.lines)
     assert [each.name for each in saved_rooms(FullDiary, given_up=True)] == ["Ben"]
-
-
-@pytest.mark.parametrize("ending", ["close", "crash"])
-async def test_a_backup_that_goes_undetected_leaves_the_other_player_an_archive(party, ending):
-    ada, ben = await party.match(FullDiary, THREE[:2])
-    await ada.close()
-    await trio.sleep(3)
-    restore = back_up(save_of("Ben"))  # from a run that Ada is about to see, so she finds no unknown one
-    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
-    await ada.room.send(Diary.write, "gold")
-    if ending == "crash":
-        await trio.sleep(overwrites.INTERVAL_S)
-    await getattr(ada, ending)()
-    await trio.sleep(3)
-    await ben.close()
-    restore()
-    ben = await party.open(FullDiary, "Ben", save_of("Ben"), at=ben.transport.address)
-    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
-    assert "Ada: gold" not in ada.room.view.lines
-    assert [each.reason for each in ada.seen(MoveRejected)] == [link.OVERWRITTEN]
-    await ada.close()
-    [kept] = saved_rooms(FullDiary, given_up=True)
-    assert "Ada: gold" in (await party.open(FullDiary, "Ada", kept)).room.view.lines
-
-
-async def test_a_backup_that_continues_alone_does_not_replace_later_moves_without_consent(party):
-    ada, ben = await party.match(FullDiary, THREE[:2])
-    await trio.sleep(3)
-    restore = back_up(save_of("Ben"))
-    await ada.room.send(Diary.write, "gold")
-    for each in (ada, ben):
-        await trio.sleep(3)
-        await each.close()
-    restore()
-    ben = await party.open(FullDiary, "Ben", save_of("Ben"), at=ben.transport.address)
-    await ben.room.continue_alone()
-    await ben.room.send(Diary.write, "alone")
-    ada = await party.open(FullDiary, "Ada", save_of("Ada"))
-    await trio.sleep(20)
-    ada.seen()
-    assert ada.room.is_split
 
 
 def restore_to_new_files(save):

@@ -246,7 +246,8 @@ class Generations:
 
         Both are switched in one step, so that no message from one generation reaches the other.
         """
-        reason = core.recovery_blocker(now)
+        has_conflict = bool(self._engine.checkpoints.conflicts)
+        reason = core.recovery_blocker(now, may_lead=has_conflict)
         if reason and self._only_copy is not None:
             reason += f"{ONLY_COPY}{self._only_copy}"
         if self.is_switching:
@@ -261,7 +262,9 @@ class Generations:
         # this member never saw. A group's terms start at the Unix time of its creation and grow more slowly than
         # the clock, so the current time is higher than all of them.
         term_min = int(self._context.surroundings.unix_time()) if self.is_group else 0
-        record = NewGeneration(generation, self._context.me, self._own_ancestor())
+        # Conflicting logs can use the same term for different entries, so nothing is known to match.
+        parent = Ancestor(self._engine.generation, LogIndex(0), ()) if has_conflict else self._own_ancestor()
+        record = NewGeneration(generation, self._context.me, parent)
         core.begin_generation(RECORDS.encode(record), now, term_min)
         self._engine.discard_messages()
         self._engine.with_peers(lambda peers, _: peers.set_generation(generation))

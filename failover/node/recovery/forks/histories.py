@@ -97,8 +97,8 @@ class Histories:
         if not is_in_parent or theirs.matched < log.base_index:
             matched = max(matched, min(theirs.matched, shared.index))
         # What this member knows to be committed outranks any inference from a peer, which may run from a backup.
-        committed = max(core.commit_index, self._engine.stored_commit_index)
-        lacks_commits = 0 < matched < self._engine.stored_commit_index
+        committed = max(core.commit_index, self._engine.checkpoints.committed)
+        lacks_commits = 0 < matched < self._engine.checkpoints.committed
         if is_in_parent and _is_up_to_date(shared, log) and not lacks_commits:
             # Raft would let the fork's founder overwrite this log, because it had every entry that was committed
             # with this member's help (Raft paper, section 5.4.1). This holds even if the logs cannot be compared.

@@ -1,0 +1,135 @@
+"""A backup that no handshake exposes costs no player a confirmed move, unless that player consents."""
+
+import pytest
+import trio
+
+from failover import Settings, Timing
+from failover.node.recovery import conflicts
+from failover.rooms import saved_rooms
+from tests.integration.rooms.support.backups import back_up
+from tests.support.tiers import grid
+from tests.support.waiting import until
+from tests.unit.rooms.support.games import Diary
+
+SHORT_LOG = Settings(timing=Timing(snapshot_entries=20, kept_entries=2))
+
+
+def save_of(name):
+    [room] = [each for each in saved_rooms(Diary) if each.name == name]
+    return room
+
+
+async def resume(party, laptop, name):
+    return await party.open(Diary, name, save_of(name), at=laptop.transport.address, settings=SHORT_LOG)
+
+
+async def write(laptop, text, count):
+    for _ in range(count):
+        await laptop.room.send(Diary.write, text)
+
+
+async def close_in_order(*laptops):
+    for each in laptops:
+        await trio.sleep(3)
+        await each.close()
+
+
+def moves_of(laptop):
+    laptop.seen()
+    return [each for each in laptop.room.view.lines if ": " in each]
+
+
+# 50 moves compact the log. The backup's starts decide whether its terms are lower than the original's, or equal.
+@pytest.mark.parametrize(
+    ("last_to_close", "lost_moves", "later_moves", "starts"),
+    grid(
+        ["Ada", "Ben"],
+        [1, 50],
+        [0, 1, 100],
+        [1, 2, 3],
+        in_ci=[("Ben", 1, 0, 1), ("Ben", 50, 1, 1), ("Ben", 1, 100, 1), ("Ada", 50, 0, 2), ("Ada", 1, 100, 2)],
+    ),
+)
+async def test_a_backup_of_the_only_voter_causes_a_split(party, last_to_close, lost_moves, later_moves, starts):
+    ada, ben = await party.match(Diary, ("Ada", "Ben"))
+    await ada.close()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))  # from a run that Ada is about to see, so she finds no unknown one
+    ada = await resume(party, ada, "Ada")
+    await write(ada, "gold", lost_moves)
+    await close_in_order(*((ben, ada) if last_to_close == "Ada" else (ada, ben)))
+    restore()
+    for _ in range(starts - 1):
+        await close_in_order(await resume(party, ben, "Ben"))
+    ben = await resume(party, ben, "Ben")
+    await write(ben, "later", later_moves)
+    ada = await resume(party, ada, "Ada")
+    await trio.sleep(20)
+    assert moves_of(ada) == ["Ada: gold"] * lost_moves
+    assert moves_of(ben) == ["Ben: later"] * later_moves
+    assert (ada.room.is_split, ben.room.is_split) == (True, True)
+    await ben.room.rejoin()
+    await until(lambda: moves_of(ben) == moves_of(ada), 60)
+    await write(ben, "together", 1)
+    await until(lambda: moves_of(ada) == ["Ada: gold"] * lost_moves + ["Ben: together"], 60)
+
+
+async def test_a_player_who_has_crashed_keeps_her_moves_too(party):
+    ada, ben = await party.match(Diary, ("Ada", "Ben"))
+    await ada.close()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    ada = await resume(party, ada, "Ada")
+    await write(ada, "gold", 1)
+    await trio.sleep(conflicts.STORE_S)
+    await ada.crash()
+    await close_in_order(ben)
+    restore()
+    ben = await resume(party, ben, "Ben")
+    ada = await resume(party, ada, "Ada")
+    await ada.until(lambda room: room.is_split)
+    assert moves_of(ada) == ["Ada: gold"]
+
+
+@pytest.mark.parametrize("later_moves", [1, 100])
+async def test_a_friend_who_has_followed_a_backup_does_not_overwrite_the_intact_copy(party, later_moves):
+    ada, ben, cyn = await party.match()
+    for each in (ada, ben, cyn):
+        await each.crash()
+    restore = back_up(save_of("Ben"))
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(resume, party, ben, "Ben")
+        nursery.start_soon(resume, party, ada, "Ada")
+    both = party.laptops[-2:]
+    await write(next(each for each in both if each.room.player.name == "Ada"), "gold", 5)
+    await close_in_order(*both)
+    restore()
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(resume, party, ben, "Ben")
+        nursery.start_soon(resume, party, cyn, "Cyn")
+    ben, cyn = sorted(party.laptops[-2:], key=lambda each: each.room.player.name)
+    await write(cyn, "later", later_moves)
+    await ben.close()
+    ada = await resume(party, ada, "Ada")
+    await trio.sleep(20)
+    assert moves_of(ada) == ["Ada: gold"] * 5
+    assert moves_of(cyn) == ["Cyn: later"] * later_moves
+    assert (ada.room.is_split, cyn.room.is_split) == (True, True)
+
+
+async def test_a_backup_that_continues_alone_does_not_replace_later_moves_without_consent(party):
+    ada, ben = await party.match(Diary, ("Ada", "Ben"))
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    await ada.room.send(Diary.write, "gold")
+    for each in (ada, ben):
+        await trio.sleep(3)
+        await each.close()
+    restore()
+    ben = await party.open(Diary, "Ben", save_of("Ben"), at=ben.transport.address)
+    await ben.room.continue_alone()
+    await ben.room.send(Diary.write, "alone")
+    ada = await party.open(Diary, "Ada", save_of("Ada"))
+    await trio.sleep(20)
+    ada.seen()
+    assert ada.room.is_split
