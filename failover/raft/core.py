@@ -593,6 +593,7 @@ class Core:
         if self._state.survivor is not None:
             self._state.survivor.on_contact(member, incarnation)
         if self._leader_role is not None:
+            self._leader_role.replication.on_restart(member)
             self._leader_role.resend_commitment(member)
 
     # --- output ---

@@ -399,6 +399,13 @@ class Progress:
         self._waiting_since = waiting_since
         self._backoff_factor = min(2 * self._backoff_factor, 256)
 
+    def on_restart(self, base_index: LogIndex) -> None:
+        """Probe the last known match again, because a follower that runs from a backup has lost entries."""
+        if self.match_index and self.sending is not SNAPSHOT:
+            self._enter(PROBE)
+            self.next_index = LogIndex(max(self.match_index, base_index) + 1)
+        self.match_index = LogIndex(0)
+
     # --- snapshots ---
 
     def begin_snapshot(self, last_index: LogIndex, last_term: Term, now: float) -> bool:

@@ -62,6 +62,10 @@ class Replication:
             found[member] = FollowerStatus(progress.match_index, received, missing_bytes, now - progress.heard_at)
         return found
 
+    def on_restart(self, member: MemberId) -> None:
+        if (progress := self.progress.get(member)) is not None:
+            progress.on_restart(self._state.log.base_index)
+
     # --- responses ---
 
     def on_response(self, sender: MemberId, progress: Progress, message: AppendResponse, now: float) -> None:
