@@ -6,6 +6,7 @@ application decides that itself, with `continue_alone`.
 """
 
 import logging
+import math
 from contextlib import suppress
 from functools import partial
 from typing import NoReturn
@@ -27,6 +28,8 @@ log = logging.getLogger("failover")
 POLL_S = 1.0
 STORE_S = 3.0
 """After a crash, the stored checkpoints can lack the commits of this many seconds."""
+FORK_S = 10.0
+"""How long a room may still fork after the conflicting peer has disconnected, as it does by forking first."""
 
 
 @ki_protected
@@ -39,6 +42,7 @@ class ConflictWatch:
         self._directory = directory
         self._generations = generations
         self._reported: set[MemberId] = set()
+        self._forks_until = -math.inf
         generation = self._engine.generation
         stored = stored_checkpoints(context.storage, generation)
         last_index = self._engine.with_core(Core.status).last_index  # an archive can have a shortened log
@@ -68,7 +72,10 @@ class ConflictWatch:
                 "backup of its storage file",
                 self._directory.info(member).sanitized().name,
             )
+        now = self._context.loop.clock()
+        if conflicts - self._reported or any(map(self._engine.is_connected, conflicts)):
+            self._forks_until = now + FORK_S
         self._reported = conflicts
-        if conflicts and searches_for_game(self._context.replica.machine):
+        if conflicts and now < self._forks_until and searches_for_game(self._context.replica.machine):
             with suppress(Refused):  # this side still has a quorum, or is not yet sure that it has none
                 self._generations.begin(accept_loss=True)

@@ -9,18 +9,18 @@ from failover.rooms import saved_rooms
 from tests.integration.rooms.support.backups import back_up
 from tests.support.tiers import grid
 from tests.support.waiting import until
-from tests.unit.rooms.support.games import Diary
+from tests.unit.rooms.support.games import Diary, OpenDiary
 
 SHORT_LOG = Settings(timing=Timing(snapshot_entries=20, kept_entries=2))
 
 
-def save_of(name):
-    [room] = [each for each in saved_rooms(Diary) if each.name == name]
+def save_of(name, game=Diary):
+    [room] = [each for each in saved_rooms(game) if each.name == name]
     return room
 
 
-async def resume(party, laptop, name):
-    return await party.open(Diary, name, save_of(name), at=laptop.transport.address, settings=SHORT_LOG)
+async def resume(party, laptop, name, game=Diary):
+    return await party.open(game, name, save_of(name, game), at=laptop.transport.address, settings=SHORT_LOG)
 
 
 async def write(laptop, text, count):
@@ -115,6 +115,46 @@ async def test_a_friend_who_has_followed_a_backup_does_not_overwrite_the_intact_
     assert moves_of(ada) == ["Ada: gold"] * 5
     assert moves_of(cyn) == ["Cyn: later"] * later_moves
     assert (ada.room.is_split, cyn.room.is_split) == (True, True)
+
+
+@pytest.mark.parametrize("lost_moves", [1, 50])
+async def test_a_backup_catches_up_with_the_host_that_had_sent_it_more(party, lost_moves):
+    ada, ben, _ = await party.match()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    await write(ada, "gold", lost_moves)
+    await close_in_order(ben)
+    restore()
+    with trio.fail_after(10):
+        ben = await resume(party, ben, "Ben")
+        await write(ben, "back", 1)
+    assert moves_of(ben) == ["Ada: gold"] * lost_moves + ["Ben: back"]
+
+
+async def test_players_who_have_ignored_a_backup_stay_in_one_game_after_it_has_gone(party):
+    ada, ben = await party.match(OpenDiary, ("Ada", "Ben"))
+    await ada.close()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben", OpenDiary))
+    ada = await resume(party, ada, "Ada", OpenDiary)
+    await write(ada, "gold", 1)
+    await close_in_order(ben)
+    cyn = await party.open(OpenDiary, "Cyn", ada.room.code)
+    restore()
+    await trio.sleep(5)
+    party.air.blocked = {frozenset((ben.transport.address, each.transport.address)) for each in (ada, cyn)}
+    ben = await resume(party, ben, "Ben", OpenDiary)
+    await write(ben, "later", 1)
+    party.air.blocked.clear()
+    await ada.until(lambda room: room.is_split)
+    await ben.close()
+    await trio.sleep(20)
+    await close_in_order(cyn)
+    await trio.sleep(5)
+    cyn = await resume(party, cyn, "Cyn", OpenDiary)
+    with trio.fail_after(30):
+        await write(cyn, "back", 1)
+    await until(lambda: moves_of(ada) == ["Ada: gold", "Cyn: back"], 30)
 
 
 async def test_a_backup_that_continues_alone_does_not_replace_later_moves_without_consent(party):
