@@ -29,7 +29,7 @@ from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
-from failover.node.recovery.conflicts import ConflictWatch
+from failover.node.recovery.conflicts import ConflictWatch, term_skip_for
 from failover.node.recovery.divergence import DivergenceCheck
 from failover.node.recovery.forks.game_search import GameSearch
 from failover.node.recovery.forks.generation_meetings import GenerationMeetings
@@ -104,6 +104,7 @@ class Components:
             now=clock(),
             votes_from_index=int(storage.get_note(NOTE_VOTES_FROM) or 0),
             survivor_incarnation=startup.incarnation if settings.survivor_continues else 0,
+            term_skip=term_skip_for(startup, machine),
         )
         if stored.snapshot is not None:
             core.restore_compacted_terms(stored_terms(storage, stored.snapshot))

@@ -57,9 +57,10 @@ class CandidateRole:
     The methods that can decide an election return True if this member has won it.
     """
 
-    def __init__(self, state: MemberState, rng: Callable[[], float]) -> None:
+    def __init__(self, state: MemberState, rng: Callable[[], float], term_skip: int = 0) -> None:
         self._state = state
         self._rng = rng
+        self._term_skip = term_skip
         self.election: Election | None = None
         """The election round in progress, or None while this member is a follower or the leader."""
         self._due = math.inf
@@ -121,6 +122,7 @@ class CandidateRole:
     def on_leader_known(self) -> None:
         """Reset the election timeouts and clear any recorded quorum loss, now that there is a leader."""
         self.quorum_loss, self._vote_timeout_s, self._pre_vote_timeout_s = None, VOTE_TIMEOUT_S, 0.0
+        self._term_skip = 0
 
     # --- messages ---
 
@@ -288,7 +290,7 @@ class CandidateRole:
     def _begin_vote(self, now: float, release: Release | None, unresponsive: frozenset[MemberId]) -> None:
         state, timeout_s = self._state, self._vote_timeout_s
         state.leader = None
-        state.begin_term(Term(state.term + 1), state.me)
+        state.begin_term(Term(state.term + 1 + self._term_skip), state.me)
         if (alone := state.membership_alone()) is not None:
             # The entry reaches the disk in the same write as this member's vote, and so before it can win. No
             # other member can lead this term, because that would need this member's vote.

@@ -74,6 +74,7 @@ class Core:
         now: float,
         votes_from_index: int = 0,
         survivor_incarnation: int = 0,
+        term_skip: int = 0,
     ) -> None:
         """Start as a follower, with the state that was loaded from the storage file.
 
@@ -91,12 +92,14 @@ class Core:
                 `MemberState.is_recovering`.
             survivor_incarnation: a number that increases with every start of this member, if it may continue alone
                 after the other of two voters has crashed (see `survivor.py`). Otherwise 0.
+            term_skip: how many terms a campaign skips until this member has known a leader. If each start has
+                another value, a restored backup reuses no term of the original, so the two logs can be told apart.
         """
         self._state = MemberState(me, timing, hard_state, snapshot, entries, now)
         self._state.votes_from_index = votes_from_index
         self._state.survivor = Survivor(me, survivor_incarnation) if survivor_incarnation else None
         self._follower_role = FollowerRole(self._state)
-        self._candidate_role = CandidateRole(self._state, rng)
+        self._candidate_role = CandidateRole(self._state, rng, term_skip)
         self._leader_role: LeaderRole | None = None
         self._resigned_term: Term | None = None
         """The term in which this member resigned as leader, or None if no resignation is pending.
@@ -474,7 +477,7 @@ class Core:
     def recovery_blocker(self, now: float, *, may_lead: bool = False) -> str:
         """Return why forced recovery (`begin_generation`) is not allowed now, or "" if it is allowed.
 
-        `may_lead` also allows it for a leader that is the only voter, because no other member relies on its lease.
+        `may_lead` also allows it for the leader, which then stops hosting first.
         """
         self.tick(now)
         state, membership = self._state, self._state.log.membership
@@ -484,7 +487,7 @@ class Core:
             return "its membership is ending"
         if state.is_witness:
             return "a witness has no application"
-        if may_lead and state.leader == state.me and membership.all_voters == {state.me}:
+        if may_lead and state.leader == state.me:
             return ""
         if state.leader is not None:
             return "there is a host"

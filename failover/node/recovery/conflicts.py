@@ -16,7 +16,7 @@ import trio
 from failover.errors import Refused
 from failover.ids import MemberId
 from failover.node.bootstrap.history_notes import NOTE_CHECKPOINTS, encode_checkpoints, stored_checkpoints
-from failover.node.bootstrap.startup import searches_for_game
+from failover.node.bootstrap.startup import StartupState, searches_for_game
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.recovery.forks.generations import Generations
 from failover.node.runtime.context import NodeContext
@@ -29,7 +29,18 @@ POLL_S = 1.0
 STORE_S = 3.0
 """After a crash, the stored checkpoints can lack the commits of this many seconds."""
 FORK_S = 10.0
-"""How long a room may still fork after the conflicting peer has disconnected, as it does by forking first."""
+"""How long a room may still fork after the conflicting peer has disconnected, as it does by forking first.
+
+A host with other voters waits this long for the peer to fork instead, because it would leave them behind.
+"""
+TERM_SKIP_MODULUS = 997
+"""A prime, so that starts a whole number of seconds apart get different remainders."""
+
+
+def term_skip_for(startup: StartupState, machine: object) -> int:
+    """Return `Core`'s `term_skip`. Only a resumed room has one, because only players restore their backups."""
+    previous, current = startup.peers.copy_detector.history.runs[-2:]
+    return current % TERM_SKIP_MODULUS if previous and searches_for_game(machine) else 0
 
 
 @ki_protected
@@ -43,6 +54,8 @@ class ConflictWatch:
         self._generations = generations
         self._reported: set[MemberId] = set()
         self._forks_until = -math.inf
+        self._connected_s = 0.0
+        """How long a conflicting peer has stayed connected."""
         generation = self._engine.generation
         stored = stored_checkpoints(context.storage, generation)
         last_index = self._engine.with_core(Core.status).last_index  # an archive can have a shortened log
@@ -73,9 +86,17 @@ class ConflictWatch:
                 self._directory.info(member).sanitized().name,
             )
         now = self._context.loop.clock()
-        if conflicts - self._reported or any(map(self._engine.is_connected, conflicts)):
+        is_connected = any(map(self._engine.is_connected, conflicts))
+        self._connected_s = self._connected_s + POLL_S if is_connected else 0.0
+        if is_connected or conflicts - self._reported:
             self._forks_until = now + FORK_S
         self._reported = conflicts
         if conflicts and now < self._forks_until and searches_for_game(self._context.replica.machine):
-            with suppress(Refused):  # this side still has a quorum, or is not yet sure that it has none
+            self._fork()
+
+    def _fork(self) -> None:
+        view = self._engine.view
+        has_other_voters = view.membership is not None and view.membership.all_voters != {self._context.me}
+        if view.leader is None or not has_other_voters or self._connected_s >= FORK_S:
+            with suppress(Refused):  # another member is the host, or may be about to be
                 self._generations.begin(accept_loss=True)

@@ -39,7 +39,7 @@ def moves_of(laptop):
     return [each for each in laptop.room.view.lines if ": " in each]
 
 
-# 50 moves compact the log. The backup's starts decide whether its terms are lower than the original's, or equal.
+# 50 moves compact the log. Each start of the backup begins another term.
 @pytest.mark.parametrize(
     ("last_to_close", "lost_moves", "later_moves", "starts"),
     grid(
@@ -115,6 +115,54 @@ async def test_a_friend_who_has_followed_a_backup_does_not_overwrite_the_intact_
     assert moves_of(ada) == ["Ada: gold"] * 5
     assert moves_of(cyn) == ["Cyn: later"] * later_moves
     assert (ada.room.is_split, cyn.room.is_split) == (True, True)
+
+
+async def test_a_backup_from_before_an_evening_splits_from_a_player_who_has_it_second_hand(party):
+    ada, ben, cyn = await party.match()
+    await close_in_order(ada, cyn, ben)
+    restore = back_up(save_of("Ben"))
+    ben = await resume(party, ben, "Ben")
+    cyn = await resume(party, cyn, "Cyn")
+    await write(cyn, "gold", 10)
+    await close_in_order(ben)
+    ada = await resume(party, ada, "Ada")
+    await close_in_order(cyn, ada)
+    restore()
+    ben = await resume(party, ben, "Ben")
+    await write(ben, "later", 2)
+    party.air.blocked.add(frozenset((ada.transport.address, ben.transport.address)))
+    ada = await resume(party, ada, "Ada")
+    party.air.blocked.clear()
+    for each in (ada, ben):
+        await each.until(lambda room: room.is_split)
+    assert (moves_of(ada), moves_of(ben)) == (["Cyn: gold"] * 10, ["Ben: later"] * 2)
+
+
+async def test_two_sides_that_both_have_a_quorum_report_the_split(party):
+    ada, ben, cyn, dan = await party.match(Diary, ("Ada", "Ben", "Cyn", "Dan"))
+    await close_in_order(ada, cyn, dan)
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    ada = await resume(party, ada, "Ada")
+    await write(ada, "gold", 1)
+    await close_in_order(ben)
+    dan = await resume(party, dan, "Dan")
+    restore()
+    party.air.blocked = {
+        frozenset((one.transport.address, other.transport.address)) for one in (ben, cyn) for other in (ada, dan)
+    }
+    ben = await resume(party, ben, "Ben")
+    cyn = await resume(party, cyn, "Cyn")
+    await write(cyn, "later", 1)
+    await trio.sleep(10)
+    party.air.blocked.clear()
+    await trio.sleep(60)
+    assert [moves_of(each) for each in (ada, ben, cyn, dan)] == [
+        ["Ada: gold"],
+        *[["Cyn: later"]] * 2,
+        ["Ada: gold"],
+    ]
+    assert all(each.room.is_split for each in (ada, ben, cyn, dan))
 
 
 @pytest.mark.parametrize("lost_moves", [1, 50])
