@@ -105,7 +105,7 @@ class Keeper:
         if world is None:
             raise UsageError(
                 "cannot save None, which load() returns in a new game; "
-                "pass the world, or {} if all of it is in stored(...) variables"
+                "pass the world, or True if all of it is in stored(...) variables"
             )
         with self.lock:
             if saves is None or saves.stop_reason:

@@ -60,7 +60,9 @@ class LiveWorld:
         loaded = self._codec.read(data)
         self._trials.record(loaded)
         world = self._codec.world_of(loaded)
-        self._unused_variables = self._codec.variables.adopt(world.variables)
+        shared = {*loaded.numbering.numbers, *map(id, loaded.static.objects if loaded.static else ())}
+        unshared = set(map(id, loaded.variables.values())) - shared
+        self._unused_variables = self._codec.variables.adopt(world.variables, unshared)
         self._numbering = loaded.numbering
         self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
         self._latest = data

@@ -4,7 +4,8 @@ They hold a match's values only while the game's code runs for that match. The p
 afterward, so a failed call leaves nothing behind, and several rooms can share one process.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter, OrderedDict, defaultdict, deque
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import contextmanager
 from types import ModuleType
 from typing import Any
@@ -25,6 +26,7 @@ def prefix_of(owner: type | ModuleType) -> str:
 
 class StoredVariables:
     def __init__(self, catalog: Catalog) -> None:
+        self._catalog = catalog
         self._places: dict[str, tuple[Any, str]] = {}
         """The owner and the name of each variable, by its stored name."""
         self._whole_owners: set[str] = set()
@@ -109,10 +111,26 @@ class StoredVariables:
                 self._assign(own)
                 self._redirect_aliases(given, own)
 
-    def adopt(self, values: dict[str, Any]) -> dict[str, Any]:
-        """Give the variables these values for good. Return those for which this program has no variable."""
+    def adopt(self, values: dict[str, Any], unshared: Container[int]) -> dict[str, Any]:
+        """Give the variables these values for good. Return those for which this program has no variable.
+
+        A container is refilled if possible, because the program may hold it anywhere, as in a default argument.
+
+        Args:
+            unshared: The IDs of the values to which no other part of the state refers.
+        """
+        if not self._places:
+            return values
         with VARIABLE_LOCK.held():
             own = self._read()
+            self._aliases |= self._find_aliases(self._catalog, self._catalog.find_modules().own.values())
+            holders = Counter(map(id, own.values()))
+            values = values.copy()
+            for key in own.keys() & values.keys():
+                old = own[key]
+                is_free = holders[id(old)] == 1 and id(old) not in self._catalog.constants
+                if is_free and id(values[key]) in unshared and _refill(old, values[key]):
+                    values[key] = old
             self._assign(values)
             self._redirect_aliases(own, values)
         return {key: value for key, value in values.items() if key not in self._places}
@@ -144,3 +162,20 @@ class StoredVariables:
                 setattr(owner, name, values[key])
             elif name in vars(owner):
                 delattr(owner, name)
+
+
+def _refill(old: Any, new: Any) -> bool:
+    """Give a standard container the items of another. Return False if it cannot become equivalent to that one."""
+    if old is new or type(old) is not type(new):
+        return False
+    if any(getattr(old, name, None) != getattr(new, name, None) for name in ("maxlen", "default_factory")):
+        return False
+    if type(old) in (list, deque):
+        old.clear()
+        old.extend(new)
+    elif type(old) in (dict, set, defaultdict, OrderedDict, Counter):
+        old.clear()
+        old.update(new)
+    else:
+        return False
+    return True

@@ -43,6 +43,20 @@ async def test_the_next_host_continues_the_objects_the_counters_and_the_clock(ar
     assert 10 <= model.Bullet().fired_at - first.fired_at < 13
 
 
+@pytest.mark.parametrize("kind", [dict, list, set])
+async def test_a_stored_container_keeps_the_references_that_were_taken_before_loading(arena, model, kind):
+    model.scores = kind({"Ada": 5})
+    model.shared = []
+    ada, ben = await arena.gather(2, state_types=[model, stored(model, "scores", "shared")])
+    await ada.save({"shared": model.shared})
+    held = model.scores = kind()
+    await ada.laptop.close()
+    world = (await host_among(ben)).world
+    assert held == kind({"Ada": 5})
+    assert model.scores is held
+    assert world["shared"] is model.shared
+
+
 async def test_a_change_inside_a_static_part_reaches_the_next_host(arena, model):
     ada, ben = await arena.gather(2, state_types=[model, static(dict, "map")])
     world = {"map": [[model.Bullet()]], "frame": 0}
