@@ -303,7 +303,7 @@ class OverlayModel:
             case PlayerChanged("disconnected", self._host_name | self._replaced_host_name):
                 self._host_departure = str(event)
                 return ""
-            case PlayerChanged("reconnected", self._host_name):
+            case PlayerChanged("reconnected", self._host_name | self._replaced_host_name):
                 self._host_departure = ""
             case PlayerChanged(name=self._lost_host_name):
                 self._lost_host_name = ""

@@ -141,3 +141,13 @@ async def test_a_notice_cannot_control_the_terminal(party):
     model = OverlayModel(ada.room)
     model.notify("one\n\x1b[2Jtwo\0")
     assert model.take_notices() == ["one [2Jtwo "]
+
+
+async def test_a_host_that_returns_before_its_successor_has_started_is_not_reported_as_disconnected(party):
+    _, ben = await party.match(names=("Ada", "Ben"))
+    ben.seen()
+    model = OverlayModel(ben.room)
+    model._follow_host("Ben")  # elected, but no event follows, because its server script cannot start
+    events = [PlayerChanged("disconnected", "Ada", 0), PlayerChanged("reconnected", "Ada", 0)]
+    model._on_events([*events, HostMigrated("Ada", "handed over")])
+    assert not any("disconnected" in each for each in model.take_notices())
