@@ -45,6 +45,9 @@ class Waits:
         self._client = client
         self._dialer = dialer
         self._all_failed_s = 0.0
+        self._old_failure: str | None = None
+        """What the game held when this player arrived. The author may have fixed it since."""
+        self._had_server = False
 
     @property
     def is_hopeless(self) -> bool:
@@ -60,11 +63,23 @@ class Waits:
     def step(self) -> None:
         """Advance the timer by `STEP_S`."""
         self._all_failed_s = self._all_failed_s + STEP_S if have_all_failed(self._link) else 0.0
+        if self._old_failure:
+            self._recent_failure()
+
+    def _recent_failure(self) -> str:
+        """Return `ServerLink.server_failure`, unless no server has ended since this player arrived."""
+        link = self._link
+        if self._old_failure is None:
+            self._old_failure = link.server_failure
+        elif link.server_failure != self._old_failure or (self._had_server and not link.server_id):
+            self._old_failure = ""
+        self._had_server = bool(link.server_id)
+        return "" if self._old_failure else link.server_failure
 
     def explain(self, host: HostChanged, unable: dict[MemberId, str]) -> Explanation:
         """Return what to show while the game has a host. `unable` is the result of `unable_computers`."""
         link = self._link
-        failure = displayed_sentence(link.server_failure[: 2 * PROBLEM_SIZE_MAX])
+        failure = displayed_sentence(self._recent_failure()[: 2 * PROBLEM_SIZE_MAX])
         lag = self._describe_slow_link(host)
         problem = host_problem(host, link)
         offer = RESTART if self._dialer.silent_s >= OFFER_S else None

@@ -205,3 +205,13 @@ def test_a_pool_in_a_script_without_a_guard_is_reported(game, tmp_path, pool):
     ada = game.start("Ada", server=write_script(tmp_path, ATTACH, script))
     ada.connect()
     ada.expect("prompt: .* starts a multiprocessing worker.* `if __name__ == .__main__.:`")
+
+
+def test_a_resumed_game_does_not_repeat_a_crash_that_the_author_has_fixed(game, tmp_path):
+    ada = game.start("Ada", server=write_script(tmp_path, ATTACH, "raise IndexError('a bug')\n", SERVE))
+    ada.wait_for_prompt("No computer can run the server.*a bug")
+    assert ada.finish() == 0
+    ada = game.start("Ada", server=write_script(tmp_path, ATTACH, SERVE))
+    assert ada.ask("fixed") == ["fixed"]
+    ada.status()
+    assert "a bug" not in ada.output
