@@ -29,8 +29,8 @@ from failover.node.membership.link_monitor import LinkMonitor
 from failover.node.membership.own_address import OwnAddress
 from failover.node.membership.peer_directory import PeerDirectory
 from failover.node.membership.presence import Presence
-from failover.node.recovery.conflicts import ConflictWatch, term_skip_for
 from failover.node.recovery.divergence import DivergenceCheck
+from failover.node.recovery.forks.conflicts import ConflictWatch, term_skip_for
 from failover.node.recovery.forks.game_search import GameSearch
 from failover.node.recovery.forks.generation_meetings import GenerationMeetings
 from failover.node.recovery.forks.generations import Generations

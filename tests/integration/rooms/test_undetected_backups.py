@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from failover import Settings, Timing
-from failover.node.recovery import conflicts
+from failover.node.recovery.forks import conflicts
 from failover.rooms import saved_rooms
 from tests.integration.rooms.support.backups import back_up
 from tests.support.tiers import grid
