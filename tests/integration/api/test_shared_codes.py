@@ -127,8 +127,9 @@ async def test_a_removal_revokes_a_code_that_was_taken_over(world, lan):
     code = await ada.member.short_code(listed="Cards")
     await ada.close()
     await until(lambda: serving(others))
-    await others[0].member.remove(ada.member.id)
-    assert others[0].member.invitation is None
+    [host] = [each.member for each in others if each.member.is_host]  # a follower applies the removal later
+    await host.remove(ada.member.id)
+    assert host.invitation is None
     await trio.sleep(SETTLE_S)
     assert await listed(lan) == [] and listeners(lan) == 0
     with pytest.raises(failover.Unreachable):

@@ -226,10 +226,10 @@ async def test_a_witness_is_excluded_from_digest_comparison(world):
         peers = getattr(player.member, "_member", player.member)._parts.engine._peers
         send = peers.send
 
-        def noting(to, message, *args, send=send, player=player):
+        def noting(to, message, *args, send=send, player=player, **options):
             if isinstance(message, DigestReport):
                 sent.append((player, to))
-            send(to, message, *args)
+            send(to, message, *args, **options)
 
         peers.send = noting
     for number in range(30):
