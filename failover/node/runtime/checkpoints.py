@@ -9,7 +9,7 @@ term at an index at which the other still has a lower one. Checkpoints outlast c
 entries and the commit index.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import pairwise
 
 from failover.ids import LogIndex, MemberId
@@ -30,6 +30,8 @@ class Checkpoints:
         """The index of the latest checkpoint."""
         self.conflicts: set[MemberId] = set()
         """The peers whose current process has a conflicting log."""
+        self._of_leader: Sequence[Checkpoint] = ()
+        """These cover the terms that this member skips by installing the leader's snapshot."""
 
     def add(self, checkpoints: Iterable[Checkpoint]) -> None:
         """Add committed entries, and keep only the first and the last of each term."""
@@ -45,7 +47,20 @@ class Checkpoints:
         index = min(core.commit_index, core.status(now).durable_index)
         if index > self.committed:
             self.add(_checkpoints_up_to(core.log, index))
+            self.add(each for each in self._of_leader if each.index <= core.log.base_index)
         return self.own
+
+    def on_received(self, sender: MemberId, theirs: Sequence[Checkpoint], core: Core, now: float) -> None:
+        """Handle a peer's `LogCheckpoints`."""
+        self.update(core, now)
+        self.compare(sender, theirs)
+        if sender == core.leader and sender not in self.conflicts:
+            self._of_leader = theirs
+
+    def on_generation_begun(self) -> None:
+        """Forget the peers, because they stay in the previous generation."""
+        self.conflicts.clear()
+        self._of_leader = ()
 
     def compare(self, peer: MemberId, theirs: Iterable[Checkpoint]) -> None:
         """Record a conflict if a peer's entries cannot be in the same log as this member's checkpoints."""

@@ -232,7 +232,7 @@ class Engine:
         """
         with self._lock:
             self._awaiting_write.clear()
-            self.checkpoints.conflicts.clear()
+            self.checkpoints.on_generation_begun()
             for call in list(self.calls):
                 if isinstance(call, partial) and call.func == self.listener.on_message:
                     self.calls.remove(call)
@@ -349,8 +349,7 @@ class Engine:
             if type(message) is CompressedAppend and sender not in self.departed:
                 self._deliver_compressed(sender, message, now)
             elif type(message) is LogCheckpoints and sender not in self.departed:
-                self.checkpoints.update(core, now)
-                self.checkpoints.compare(sender, message.checkpoints)
+                self.checkpoints.on_received(sender, message.checkpoints, core, now)
             elif type(message) not in _CORE_KINDS or sender in self.departed:
                 self.defer("message: inbox full", self.listener.on_message, sender, message)
             elif type(message) is InstallSnapshot:
@@ -414,6 +413,8 @@ class Engine:
             if effects.stop_host is not None:
                 # Revoke the lease first, so that other threads stop acting as host before any message is sent.
                 self.lease = (None, -math.inf)
+            if effects.take_snapshot:  # the log is about to be compacted
+                self.checkpoints.update(self._core, now)
             for member in effects.send_snapshot:
                 self._cancel_appends(member, now)
                 self._send_checkpoints(member, now)
