@@ -138,6 +138,24 @@ async def test_a_backup_from_before_an_evening_splits_from_a_player_who_has_it_s
     assert (moves_of(ada), moves_of(ben)) == (["Cyn: gold"] * 10, ["Ben: later"] * 2)
 
 
+async def test_a_friend_who_got_a_backup_as_a_snapshot_does_not_overwrite_the_intact_copy(party):
+    ada, ben, cyn = await party.match()
+    await close_in_order(ada, cyn, ben)
+    restore = back_up(save_of("Ben"))
+    ben = await resume(party, ben, "Ben")
+    ada = await resume(party, ada, "Ada")
+    await write(ada, "gold", 5)
+    await close_in_order(ada, ben)
+    restore()
+    ben = await resume(party, ben, "Ben")
+    await write(ben, "later", 100)
+    cyn = await resume(party, cyn, "Cyn")
+    await close_in_order(ben)
+    ada = await resume(party, ada, "Ada")
+    await ada.until(lambda room: room.is_split and room.view)
+    assert moves_of(ada) == ["Ada: gold"] * 5
+
+
 async def test_two_sides_that_both_have_a_quorum_report_the_split(party):
     ada, ben, cyn, dan = await party.match(Diary, ("Ada", "Ben", "Cyn", "Dan"))
     await close_in_order(ada, cyn, dan)
@@ -195,6 +213,8 @@ async def test_players_who_have_ignored_a_backup_stay_in_one_game_after_it_has_g
     await write(ben, "later", 1)
     party.air.blocked.clear()
     await ada.until(lambda room: room.is_split)
+    await cyn.room.hand_over("Ada")  # only she has met Ben
+    await trio.sleep(30)
     await ben.close()
     await trio.sleep(20)
     await close_in_order(cyn)

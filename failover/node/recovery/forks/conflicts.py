@@ -86,13 +86,18 @@ class ConflictWatch:
                 self._directory.info(member).sanitized().name,
             )
         now = self._context.loop.clock()
-        is_connected = any(map(self._engine.is_connected, conflicts))
+        is_connected = any(map(self._is_in_this_generation, conflicts))
         self._connected_s = self._connected_s + POLL_S if is_connected else 0.0
         if is_connected or conflicts - self._reported:
             self._forks_until = now + FORK_S
         self._reported = conflicts
         if conflicts and now < self._forks_until and searches_for_game(self._context.replica.machine):
             self._fork()
+
+    def _is_in_this_generation(self, peer: MemberId) -> bool:
+        return self._engine.with_peers(
+            lambda peers, _: peers.is_connected(peer) and peer not in peers.of_other_generations
+        )
 
     def _fork(self) -> None:
         view = self._engine.view
