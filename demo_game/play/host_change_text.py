@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import failover
 
-CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "timed out"}
-"""Maps the cause of a host migration to a verb for display, such as "timed out" in "Ada timed out".
+CAUSE_VERBS = {"handed over": "handed over", "crashed": "crashed", "silent": "became unreachable"}
+"""Maps the cause of a host migration to a verb for display, such as "crashed" in "Ada crashed".
 
-The keys are the values of `failover.HostChanged.cause`.
+The keys are the values of `failover.HostChanged.cause`. "silent" can also result from this computer's outage.
 """
 
 WHY_WAIT = "The game cannot resume yet, because the missing players may have moves that this computer lacks."

@@ -131,7 +131,7 @@ def moved_from(host: Window, seen_by: Window, since: float) -> tuple[str, float,
         duration = "" if was_away else f" ({gap_ms:.0f} ms)"
         words = f"{subject} {role}{duration}. No dice were rerolled."
         if source != target:
-            verb = "timed out" if cause == "silent" else cause
+            verb = "became unreachable" if cause == "silent" else cause
             words = f"{'You' if source == seen_by.name else source} {verb}. {words}"
         return moves if words in [text for at, text in facts["banners"] if at > since] else None
 

@@ -296,14 +296,14 @@ def test_banner_shows_old_host_new_host_duration_and_same_dice() -> None:
     story.on_table(before, 9.0)
     story.on_event(host_changed(), before, 10.0)
     first = choose_banner(story, 10.0, before)
-    assert first is not None and first.text == "Björn timed out. Ada is now the host (84 ms).", (
+    assert first is not None and first.text == "Björn became unreachable. Ada is now the host (84 ms).", (
         "the dice are not known yet"
     )
     story.on_table(after, 10.01)
     shown = choose_banner(story, 10.02, after)
     assert shown is not None and (shown.tone, shown.text) == (
         "moved",
-        "Björn timed out. Ada is now the host (84 ms). No dice were rerolled.",
+        "Björn became unreachable. Ada is now the host (84 ms). No dice were rerolled.",
     )
     assert story.format_line(after.lines[-1]) == "Ada is now the host."
     assert choose_banner(story, 10.0 + BANNER_S, after) is None
@@ -343,7 +343,7 @@ def test_banner_refers_to_the_local_player_as_you() -> None:
     story, (before, after) = HostChanges(), before_and_after()
     story.me = member_id(0)
     for cause, words in (
-        ("silent", "Björn timed out. You are now the host (84 ms). No dice were rerolled."),
+        ("silent", "Björn became unreachable. You are now the host (84 ms). No dice were rerolled."),
         ("crashed", "Björn crashed. You are now the host (84 ms). No dice were rerolled."),
         ("handed over", "Björn handed over. You are now the host (84 ms). No dice were rerolled."),
     ):
@@ -373,7 +373,7 @@ def test_short_lived_host_is_not_shown_as_the_new_host() -> None:
     story.on_table(after, 10.01)  # Ada's command is the first to be applied
     assert (
         story.announcement(story.recent[-1], after).text
-        == "Björn timed out. Ada is now the host (84 ms). No dice were rerolled."
+        == "Björn became unreachable. Ada is now the host (84 ms). No dice were rerolled."
     )
 
 
