@@ -162,6 +162,14 @@ async def test_no_confirmed_move_is_lost(arena, seed):
     await Evening(arena, seed).run()
 
 
+async def run_evenings(arena, seeds):
+    for seed in seeds:
+        evening = Evening(arena, seed)
+        await evening.run()
+        for program in evening.programs:
+            await program.laptop.close()
+
+
 async def test_the_check_finds_a_save_that_is_confirmed_too_early(arena, monkeypatch):
     original = SaveQueue.add
 
@@ -173,4 +181,4 @@ async def test_the_check_finds_a_save_that_is_confirmed_too_early(arena, monkeyp
 
     monkeypatch.setattr(SaveQueue, "add", save)
     with pytest.raises(AssertionError, match="a confirmed move was lost"):
-        await Evening(arena, 0).run()
+        await run_evenings(arena, range(10))  # not every schedule stops a host while it has an unsent save
