@@ -121,7 +121,7 @@ async def test_a_slow_download_is_reported_and_slows_no_other_player(party):
     ada, ben, cyn = await party.lobby(noise(size=900))
     limit_download(party, cyn, 0.14, queue_s=10)
     await start([ada, ben, cyn])
-    await trio.sleep(6)  # at first, the log fills this link with retransmissions
+    await trio.sleep(9)  # for up to 8 s, the log fills this link with retransmissions
     fast, slow = await watch([ben, cyn], 1.5)
     assert fast.states_per_s > 59
     assert slow.states_per_s > 5
