@@ -60,6 +60,8 @@ REJOIN_PAUSE_S = 1.0
 """A rejoin that takes longer than this is shown as a pause."""
 ABSENCE_WAIT_S = 8.0
 """The host needs three seconds to notice a crash, and may have to be elected first."""
+PRESENCE_WAIT_S = 1.0
+"""A returning player can catch up before the host has polled who is connected."""
 SEAT_NOT_FOUND = (
     "You are joining as a new player, because that saved game no longer leads to a seat. It can get one back only "
     "once."
@@ -280,6 +282,7 @@ class Link:
                     self.on_misfit(WrongVersion(HOST_MUST_UPDATE))
                     return False
             elif member.state.room.find(self.id) is not None:
+                await _wait_until_connected(member)
                 return True
             elif outcome.error:
                 self.on_misfit(NotAdmitted(outcome.error))
@@ -364,6 +367,13 @@ class Link:
         finally:
             if not reply.done():
                 reply.set_exception(OutcomeUnknown(f"the room was closed during {name}"))
+
+
+async def _wait_until_connected(member: Member[RoomView]) -> None:
+    """Wait until the room shows this player as connected, which also decides whether they own it."""
+    with trio.move_on_after(PRESENCE_WAIT_S):
+        while (player := member.state.room.find(member.id)) is not None and not player.is_connected:
+            await member.state.changed.wait()
 
 
 async def _wait_until_absent(member: Member[RoomView], player_id: MemberId) -> bool:
