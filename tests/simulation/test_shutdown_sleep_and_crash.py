@@ -73,6 +73,7 @@ def test_the_exit_notice_of_a_newly_elected_host_also_speeds_up_failover():
             host = host_of(world)
             host.crash()
             assert wait_for_another_host(world, host) < 0.05
+            world.run(0.15)  # the first `ExitCommitment` can be reordered, and is repeated with the next heartbeat
 
 
 @pytest.mark.parametrize("who", [0, 1], ids=["host", "guest"])
