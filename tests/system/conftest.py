@@ -1,6 +1,6 @@
-"""Keeps the real-time tests apart from each other, and instruments the programs that they start."""
+"""Keeps the real-time tests apart from each other, and observes the programs that they start."""
 
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from contextlib import suppress
 
 import psutil
@@ -8,6 +8,22 @@ import pytest
 
 from failover import Settings
 from tests.support.instrumentation import RELAXED_VARIABLE, Observer, instrument, relaxed_settings_init
+from tests.system.support.program import Program
+
+REPORTED_CHARACTERS = 1500
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(call: pytest.CallInfo) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Add the end of each program's output to a failure, whose cause is often in another process."""
+    report = yield
+    if report.failed:
+        for program in Program.recent:
+            if output := program.output[-REPORTED_CHARACTERS:]:
+                report.sections.append((f"Output of process {program.pid}, exit status {program.poll()}", output))
+    if call.when == "teardown":
+        Program.recent.clear()
+    return report
 
 
 @pytest.fixture(autouse=True)

@@ -9,7 +9,7 @@ import tempfile
 import weakref
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, ClassVar
 
 from tests.support.waiting import DEADLINE_S, wait_for
 
@@ -21,6 +21,9 @@ class Program(subprocess.Popen):
     It goes to a file, which needs no reader thread, and is complete as soon as the process has exited.
     """
 
+    recent: ClassVar[list[Program]] = []
+    """The programs that the current test has started. If it fails, `conftest.py` reports their output."""
+
     def __init__(self, *command: str | Path, **options: Any) -> None:
         self._lines_read = 0
         with tempfile.NamedTemporaryFile(prefix="output-", delete=False) as file:
@@ -28,6 +31,7 @@ class Program(subprocess.Popen):
             weakref.finalize(self, _remove, self._output_path)
             streams = {"stdin": subprocess.PIPE, "stdout": file, "stderr": subprocess.STDOUT}
             super().__init__(command, encoding="utf-8", **(streams | options))
+        self.recent.append(self)
 
     @property
     def output(self) -> str:
