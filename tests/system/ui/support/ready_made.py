@@ -41,6 +41,7 @@ class ScreensWindow(Window):
         folder.mkdir(exist_ok=True)
         (folder / "probe").unlink(missing_ok=True)
         environment = display.environment() | {"FAILOVER_ROOMS": str(folder / "rooms")}
+        environment["SDL_VIDEO_WINDOW_POS"] = display.place_of(folder.name)
         if script.name != "play.py":  # `launch` must set this itself
             environment["SDL_MOUSE_FOCUS_CLICKTHROUGH"] = "1"  # or SDL drops a click just after the focus
         environment.pop("SDL_VIDEODRIVER", None)

@@ -36,6 +36,7 @@ class Display:
     def __init__(self) -> None:
         # Xvfb would pick the same free number in each network namespace, and all of them share /tmp/.X11-unix.
         self.name = f":{os.getpid()}{next(_displays):02}"
+        self._players: list[str] = []
         read, write = os.pipe()
         self._server = subprocess.Popen(
             [
@@ -85,6 +86,16 @@ class Display:
         """Return the environment variables for programs that run on this display."""
         path = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(ROOT)]))
         return {**os.environ, "PYTHONPATH": path, "DISPLAY": self.name, "LP_NUM_THREADS": "1", "LC_ALL": "C.UTF-8"}
+
+    def place_of(self, player: str) -> str:
+        """Return a value for SDL_VIDEO_WINDOW_POS that keeps this player's windows apart from the others'.
+
+        pygame would center them all, and a window that raises itself would then get another player's click.
+        """
+        if player not in self._players:
+            self._players.append(player)
+        row, column = divmod(self._players.index(player), 3)
+        return f"{column * WIDTH // 3},{row % 2 * HEIGHT // 2}"
 
     def run(self, *command: str) -> str:
         """Run a command on this display and return its standard output, even if the command failed."""
