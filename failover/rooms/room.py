@@ -451,8 +451,6 @@ class Room[View, Lobby = Any, Live = Any]:
                 refer to `spectators`, in order. "witness" or its name refers to the witness, unless a person has
                 that name. The case and spacing of a name matter only if several people have similar ones.
         """
-        if not self.is_owner:
-            return self._rejected("kick", f"Only the {self._schema.noun}'s owner can do that.")
         player = kicking.find_player(self._frame.room, seat, self._link.id)
         witness = kicking.find_witness(self._link.member, seat)
         if witness is not None and player is not None and player.name != seat:

@@ -188,6 +188,15 @@ async def test_a_blocked_game_shows_what_a_rejoin_has_cost_and_does_not_repeat_i
     assert cyn.read() == ["Ada reconnected.", "Ben reconnected.", "Ada is the host."]
 
 
+async def test_a_player_who_has_become_the_owner_since_the_last_poll_can_kick(start, kind):
+    ada, ben, cyn = await gather(start, kind)
+    ben.is_blocked = True
+    await ada.laptop.close()
+    await trio.sleep(10)
+    await ben.game.kick("Cyn")
+    await until(lambda: cyn.game.is_closed)
+
+
 async def test_a_blocked_game_shows_a_rejection_and_a_kick_once(start, kind):
     ada, ben, _ = await gather(start, kind)
     ben.read()
