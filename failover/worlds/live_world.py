@@ -4,8 +4,10 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
+from failover import UsageError
 from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.codec import WorldCodec
+from failover.worlds.environment.stale_references import StaleReferences
 from failover.worlds.format import Numbering
 from failover.worlds.graph.writer import Written
 from failover.worlds.graph_codec import GraphCodec
@@ -29,6 +31,7 @@ class LiveWorld:
         self._codec = codec
         self._observer = observer
         self._trials = Trials(codec)
+        self._stale = StaleReferences(codec.catalog, codec.variables)
         self._numbering = Numbering()
         self._unused_variables: dict[str, Any] = {}
         """Those that an earlier host has stored, and that this program only passes on."""
@@ -42,6 +45,7 @@ class LiveWorld:
         world = self._world_of(state)
         written = self._write(world)
         self._warn_of_missing_variables(world)
+        self._check_references(written)
         if written.data != self._latest:
             try:
                 if not self._latest:
@@ -62,7 +66,8 @@ class LiveWorld:
         world = self._codec.world_of(loaded)
         shared = {*loaded.numbering.numbers, *map(id, loaded.static.objects if loaded.static else ())}
         unshared = set(map(id, loaded.variables.values())) - shared
-        self._unused_variables = self._codec.variables.adopt(world.variables, unshared)
+        with self._stale.loading():
+            self._unused_variables = self._codec.variables.adopt(world.variables, unshared)
         self._numbering = loaded.numbering
         self._codec.constants.accept_changes()  # the client made these, or a server whose saves were refused
         self._latest = data
@@ -83,6 +88,12 @@ class LiveWorld:
         written = self._codec.write(world, self._numbering)
         self._numbering = written.numbering
         return written
+
+    def _check_references(self, written: Written) -> None:
+        if problem := self._stale.find(written):
+            if self._codec.model.name == "attach":  # in any other process, the client may have made the change
+                raise UsageError(problem)
+            self._codec.notices.warn(problem)
 
     def _warn_of_missing_variables(self, world: World) -> None:
         """In a room, `setup` may create a variable. A server has created them all by its first save."""

@@ -150,3 +150,8 @@ def _needs_pygame_ce(form: FormName) -> bool:
     if form.name == "pygame.sprite:OrderedUpdates" and not form.is_constant:
         return "_spritelist" not in form.attributes
     return "_Sprite__g" in form.attributes and "_Sprite__rect" in form.attributes and "rect" not in form.attributes
+
+
+def is_random_source(cls: type) -> bool:
+    """Return whether a class generates random numbers, which may just as well differ on the next host."""
+    return cls.__module__ == "random" or cls.__module__.startswith("numpy.random")

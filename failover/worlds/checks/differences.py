@@ -9,9 +9,9 @@ from typing import Any, NamedTuple
 
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.libraries import is_random_source
 from failover.worlds.catalog.namespaces import label_of, namespaces_in, watched_variables
 from failover.worlds.catalog.snapshots import inspected_kind, view_kind
-from failover.worlds.checks.skipped import is_random_source
 from failover.worlds.constants.fingerprints import Fingerprinter
 from failover.worlds.environment.variables import StoredVariables
 from failover.worlds.format import ATOMS

@@ -15,11 +15,11 @@ from typing import Any, NamedTuple
 from failover import UsageError
 from failover.worlds.advice.suggestions import Suggester
 from failover.worlds.catalog.catalog import Catalog
+from failover.worlds.catalog.libraries import is_random_source
 from failover.worlds.catalog.modules import GameModules
 from failover.worlds.catalog.namespaces import all_variables, label_of, namespaces_in, watched_variables
 from failover.worlds.catalog.snapshots import START_VALUES, Snapshot, is_unknown_container
 from failover.worlds.checks.game_code import Code
-from failover.worlds.checks.skipped import is_random_source
 from failover.worlds.format import ATOMS
 from failover.worlds.notices import Notices
 

@@ -134,7 +134,11 @@ class SkippedVariables:
         return holds_connections(Snapshot(self._catalog, value, START_VALUES, enters_unlisted=True))
 
     def _is_compared(self, value: object) -> bool:
-        return self._compares_data and is_watched(self._catalog, value) and not is_random_source(type(value))
+        return (
+            self._compares_data
+            and is_watched(self._catalog, value)
+            and not libraries.is_random_source(type(value))
+        )
 
     def _is_opaque(self, name: str, value: object) -> bool:
         """Return whether a value may hold state that cannot be seen. A socket, a lock or a font does not."""
@@ -171,11 +175,6 @@ class SkippedVariables:
             f"{label_of(self._owner, name)} {event}, but stored({owner}) skips {skipped}, so the next host would "
             f'not have it; {remedy}, or if it is not state, add transient({owner}, "{name}"){entry.imports_note()}'
         )
-
-
-def is_random_source(cls: type) -> bool:
-    """Return whether a class generates random numbers, which may just as well differ on the next host."""
-    return cls.__module__ == "random" or cls.__module__.startswith("numpy.random")
 
 
 def holds_connections(contents: Snapshot) -> bool:

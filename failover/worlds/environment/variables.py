@@ -17,6 +17,9 @@ from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.format import ATOMS, Unreadable
 from failover.worlds.model import World
 
+REFILLED = (list, deque, dict, set, defaultdict, OrderedDict, Counter)
+"""The containers that keep their identity when a server loads them."""
+
 
 def prefix_of(owner: type | ModuleType) -> str:
     """Return the stored name of a variable of this class or module, up to its last dot."""
@@ -166,16 +169,13 @@ class StoredVariables:
 
 def _refill(old: Any, new: Any) -> bool:
     """Give a standard container the items of another. Return False if it cannot become equivalent to that one."""
-    if old is new or type(old) is not type(new):
+    if old is new or type(old) is not type(new) or type(old) not in REFILLED:
         return False
     if any(getattr(old, name, None) != getattr(new, name, None) for name in ("maxlen", "default_factory")):
         return False
+    old.clear()
     if type(old) in (list, deque):
-        old.clear()
         old.extend(new)
-    elif type(old) in (dict, set, defaultdict, OrderedDict, Counter):
-        old.clear()
-        old.update(new)
     else:
-        return False
+        old.update(new)
     return True
