@@ -201,6 +201,11 @@ class ContinueAloneCard(Card):
         self._loss: Future[failover.Loss] | None = context.client.loss() if context.client is not None else None
 
     def fill(self, page: Page, box: Box) -> None:
+        client = self.context.client
+        if client is not None and not client.host_changes.interruption.is_paused:
+            page.paragraph("The game is no longer paused.", Box(box.x, box.y, box.width, 90))
+            page.button("keep waiting", Box(box.x, box.bottom - 52, 250, 54), "Back to the game", kind="main")
+            return
         y = page.paragraph(
             "You will become the host and continue from this computer's copy of the game. Other players "
             "can rejoin. If they also continue and both sides make moves, the game will split.",
@@ -213,7 +218,6 @@ class ContinueAloneCard(Card):
                 f"This computer is missing {lost} confirmed {'move' if lost == 1 else 'moves'}, which will be "
                 "lost."
             )
-        client = self.context.client
         advice = client.host_changes.interruption.outage.advice if client is not None else ""
         page.paragraph(advice or text, Box(box.x, y + 12, box.width, 60), 16.0, AMBER)
         middle = box.bottom - 52
@@ -240,7 +244,7 @@ class ContinueAloneCard(Card):
         client = self.context.client
         if name == "continue" and client is not None:
             client.continue_alone()
-        if name == "keep waiting" and client is not None:
+        if name == "keep waiting" and client is not None and client.host_changes.interruption.is_paused:
             client.keep_waiting()
         self.context.back()
 

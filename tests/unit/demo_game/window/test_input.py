@@ -243,8 +243,18 @@ def test_giving_up_needs_confirmation_and_defaults_to_playing_on(desk: Desk) -> 
     assert [type(each).__name__ for each in client.asked] == ["Surrender"]  # type: ignore[attr-defined]
 
 
+def test_continuing_alone_is_withdrawn_when_the_pause_ends(desk: Desk) -> None:
+    client = at_the_board(desk)
+    client.host_changes.on_event(failover.QuorumLost(1, 2, ("Björn",)), client.table, 0.0)
+    desk.game.open_overlay(ContinueAloneCard(desk.game))
+    assert "continue" in [each.name for each in desk.page().targets]
+    client.host_changes.on_event(failover.QuorumRegained(), client.table, 1.0)
+    assert "continue" not in [each.name for each in desk.page().targets]
+
+
 def test_waiting_is_the_default_if_continuing_alone_would_lose_moves(desk: Desk) -> None:
     client = at_the_board(desk)
+    client.host_changes.on_event(failover.QuorumLost(1, 2, ("Björn",)), client.table, 0.0)
     for lost, main in ((3, "keep waiting"), (0, "continue")):
         future: Future[failover.Loss] = Future()
         future.set_result(failover.Loss(failover.LogIndex(90), failover.LogIndex(90 + lost), 0, ()))
