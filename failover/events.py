@@ -228,7 +228,7 @@ class GenerationMet(_Event):
     generation: Generation
     """The id of the generation (branch of the cluster's history) that the other member belongs to."""
     index: LogIndex
-    """The index of the last log entry that the two branches of the history have in common."""
+    """The index of the last log entry that the two branches of the history have in common, or 0 if unknown."""
     has_host: bool
     """Whether the other member's generation (branch of the cluster's history) currently has a host."""
     is_split: bool = False

@@ -306,7 +306,7 @@ class MovesDiscarded:
     """This player has joined a copy of the game that lacks some of the moves that this computer had."""
 
     count: int
-    """The number of moves. It omits other play and moves that only a snapshot contains, so it can be 0."""
+    """The number of moves. It omits other play and moves that only a snapshot contains, and is 0 if unknown."""
     path: str
     """The file in which the moves were saved. It is deleted with the saved room.
 

@@ -31,6 +31,7 @@ REJOIN_LOSS = "You give up all moves made in this copy since the split."
 """It has no count, because the copy may keep running while the player decides."""
 UNVERIFIED_LOSS = "You give up this whole copy for a game that may be unrelated."
 NOT_SPLIT = "The game is no longer split."
+UNKNOWN_FORK = "It is unknown which moves differ, as when a player has restored a backup."
 OTHER_ENDED = "That game has ended."
 ONLY_COPY = "; the game that it had before rejoining is saved in "
 """Separates the reason for a refusal to continue alone from the path of the archive."""
@@ -143,6 +144,8 @@ class Interruption:
             sentences.append(f"The game has split: {', '.join(self.others)} continued separately.")
         elif self.split:
             sentences.append(describe_paused_copy(self.others))
+        if self.split and self.split[0].is_verified and not self.split[0].index:
+            sentences.append(UNKNOWN_FORK)
         if self.split and self.has_other_ended:
             sentences.append(OTHER_ENDED)
         if self.is_paused:
@@ -243,8 +246,8 @@ def describe_unverified(name: str) -> str:
 def describe_paused_copy(names: Sequence[str]) -> str:
     """Describe a split with a copy that has no host, whose players need not have done anything."""
     return (
-        f"The game has split: {' and '.join(names)}'s copy has moves that yours lacks, and is paused. They can "
-        "give it up and join you, or continue it so that you can join them."
+        f"The game has split: {' and '.join(names)}'s copy may have moves that yours lacks, and is paused. They "
+        "can give it up and join you, or continue it so that you can join them."
     )
 
 

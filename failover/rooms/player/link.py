@@ -139,6 +139,8 @@ class Link:
         self.id = MemberId(b"")
         self._run = 0
         """How many members have been attached; see `Published.run`."""
+        self._fork_indexes: dict[bytes, int] = {}
+        """The `GenerationMet.index` of each other copy of the game."""
         self._member: Member[RoomView]
         self._stored_index = 0
         """Where the member's log ended when it was opened."""
@@ -207,9 +209,12 @@ class Link:
             self.inbox.kicked.add(event.member)
         elif isinstance(event, failover.MemberConnected):  # joining another copy of the game can undo a kick
             self.inbox.kicked.discard(event.member)
+        elif isinstance(event, failover.GenerationMet):
+            self._fork_indexes[event.generation] = event.index
         elif isinstance(event, failover.Rejoined) and event.kept_in and event.had_play:
             self.outbox.on_play_discarded(self._run - 1)
-            count = count_discarded(event.kept_in, event.kept_entries)
+            has_shared_moves = self._fork_indexes.get(event.generation) == 0  # the file then has the whole log
+            count = 0 if has_shared_moves else count_discarded(event.kept_in, event.kept_entries)
             self.notifier.announce(MovesDiscarded(count, event.kept_in))
 
     def on_refused(self, name: str, reason: str) -> None:

@@ -124,7 +124,7 @@ async def test_copies_that_have_diverged_still_need_consent(party):
     ben, cyn = await resume(party, "Ben", "Cyn")
     await trio.sleep(30)
     assert moves(ben) == ["Ben"]
-    assert ben.room.prompt.text.startswith("The game has split: Cyn's copy has moves that yours lacks")
+    assert ben.room.prompt.text.startswith("The game has split: Cyn's copy may have moves that yours lacks")
     await offer(cyn).choose()
     await trio.sleep(30)
     assert (moves(ben), moves(cyn)) == (["Ben"], ["Cyn"])

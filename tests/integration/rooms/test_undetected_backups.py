@@ -5,7 +5,7 @@ import trio
 
 from failover import Settings, Timing
 from failover.node.recovery.forks import conflicts
-from failover.rooms import saved_rooms
+from failover.rooms import MovesDiscarded, saved_rooms
 from tests.integration.rooms.support.backups import back_up
 from tests.support.tiers import grid
 from tests.support.waiting import until
@@ -68,10 +68,30 @@ async def test_a_backup_of_the_only_voter_causes_a_split(party, last_to_close, l
     assert moves_of(ada) == ["Ada: gold"] * lost_moves
     assert moves_of(ben) == ["Ben: later"] * later_moves
     assert (ada.room.is_split, ben.room.is_split) == (True, True)
+    assert all("restored a backup" in each.room.prompt.text for each in (ada, ben))
     await ben.room.rejoin()
     await until(lambda: moves_of(ben) == moves_of(ada), 60)
     await write(ben, "together", 1)
     await until(lambda: moves_of(ada) == ["Ada: gold"] * lost_moves + ["Ben: together"], 60)
+
+
+async def test_the_moves_that_both_copies_have_do_not_count_as_discarded(party):
+    ada, ben = await party.match(Diary, ("Ada", "Ben"))
+    await write(ben, "shared", 3)
+    await ada.close()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    ada = await resume(party, ada, "Ada")
+    await write(ada, "gold", 1)
+    await close_in_order(ada, ben)
+    restore()
+    ben = await resume(party, ben, "Ben")
+    await write(ben, "later", 1)
+    await resume(party, ada, "Ada")
+    await ben.until(lambda room: room.prompt and room.prompt.find("rejoin"))
+    await ben.room.rejoin()
+    (discarded,) = await until(lambda: ben.seen(MovesDiscarded), 60)
+    assert "Some moves were discarded" in str(discarded)
 
 
 async def test_a_player_who_has_crashed_keeps_her_moves_too(party):
