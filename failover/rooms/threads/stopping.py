@@ -13,6 +13,8 @@ import traceback
 from collections import Counter
 from types import CodeType
 
+from failover.util.standard_library import is_standard
+
 _FREE_TOOL_IDS = (4, 3)
 """The others are reserved for debuggers, coverage, profilers and optimizers."""
 _EFFECTS = ("STORE_", "DELETE_", "CALL", "BINARY_OP", "JUMP_BACKWARD")
@@ -54,8 +56,7 @@ class Stopper:
 
 
 def _is_games(module: str) -> bool:
-    package = module.partition(".")[0]
-    return package != "failover" and package not in sys.stdlib_module_names
+    return module.partition(".")[0] != "failover" and not is_standard(module)
 
 
 def _monitor(codes: set[CodeType]) -> None:

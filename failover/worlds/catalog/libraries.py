@@ -3,11 +3,13 @@
 import json
 import re
 import sys
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
+from typing import Any
 
+from failover.util.standard_library import is_standard
 from failover.worlds.catalog import classes
 from failover.worlds.format import FormName
 
@@ -26,6 +28,14 @@ PYMUNK_ADVICE = (
     "keep positions and velocities in plain objects, and build a new Space from them in each tick "
     "(docs/rooms/libraries.md)"
 )
+_READERS: dict[str, Callable[[Any], object]] = {
+    "_io.BytesIO": lambda stream: stream.getvalue(),
+    "_io.StringIO": lambda stream: stream.getvalue(),
+    "argparse.Namespace": repr,
+    "pygame.mask.Mask": lambda mask: bytes(memoryview(mask)),
+    "sqlite3.Connection": lambda connection: connection.total_changes,
+}
+"""Images are missing, because the code that draws them changes them too."""
 
 
 def package_of(cls: type) -> str:
@@ -36,7 +46,7 @@ def package_of(cls: type) -> str:
 def is_infrastructure(cls: type) -> bool:
     """Return whether a class is from this library or the standard one, such as a thread or a socket."""
     package = package_of(cls)
-    return package == "failover" or (package in sys.stdlib_module_names and package != "types")
+    return package == "failover" or (is_standard(package) and package != "types")
 
 
 def is_installed(package: str) -> bool:
@@ -155,3 +165,11 @@ def _needs_pygame_ce(form: FormName) -> bool:
 def is_random_source(cls: type) -> bool:
     """Return whether a class generates random numbers, which may just as well differ on the next host."""
     return cls.__module__ == "random" or cls.__module__.startswith("numpy.random")
+
+
+def read_unstorable(value: object) -> object:
+    """Return a value that changes with the contents of a library's object that cannot be stored, or else None."""
+    read = _READERS.get(f"{type(value).__module__}.{type(value).__name__}")
+    with suppress(Exception):  # it has been closed
+        return read and read(value)
+    return None

@@ -2,10 +2,12 @@
 
 import sys
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import Any
 
+from failover.util.standard_library import is_standard
 from failover.worlds.annotated.recent_types import LAZY_IMPORT
 from failover.worlds.catalog.classes import is_hashable
 from failover.worlds.catalog.libraries import distribution_of, is_installed
@@ -25,7 +27,7 @@ def with_submodules(module: ModuleType) -> list[ModuleType]:
 def holds_no_state(name: object) -> bool:
     """Return whether the module with this name belongs to Python, or to a library that holds no game's state."""
     package = _top_level(name)
-    return package in sys.stdlib_module_names or package in MEDIA_PACKAGES or package in _TOOLS
+    return is_standard(package) or package in MEDIA_PACKAGES or package in _TOOLS
 
 
 def classes_in(module: ModuleType) -> list[type]:
@@ -85,9 +87,26 @@ def _resolve_lazy_imports(module: ModuleType) -> list[ModuleType]:
     pending = [each.rpartition(".") for each in sorted(vars(sys).get("lazy_modules", ()))]
     children = [name for parent, _, name in pending if parent == module.__name__]  # from `lazy import a.b`
     for name in (*names, *children):
-        with suppress(Exception):  # an optional dependency is missing; the game gets the error if it uses it
+        # An optional dependency may be missing. The game gets the error if it uses the name.
+        with suppress(Exception), _hiding_main_script():
             getattr(module, name)
     return [each for name in children if type(each := vars(module).get(name)) is ModuleType]
+
+
+@contextmanager
+def _hiding_main_script() -> Iterator[None]:
+    """Make importing the main script fail, because that would run the game again. Annotations may refer to it."""
+    main = sys.modules.get("__main__")
+    spec = getattr(main, "__spec__", None)
+    name = spec.name if spec else Path(getattr(main, "__file__", "__main__")).stem
+    if name in sys.modules:
+        yield
+        return
+    sys.modules[name] = None  # type: ignore[assignment]
+    try:
+        yield
+    finally:
+        del sys.modules[name]
 
 
 def _imports(module: ModuleType) -> Iterator[ModuleType]:

@@ -25,6 +25,7 @@ VALUES_PER_CHECK = 500
 """A variable with ten times this many values is compared only in every tenth check, and so on."""
 PERIOD_MAX = 200
 """A larger one, such as a list of words, would drop a frame each time, so it is compared ever more rarely."""
+UNSTORABLE_PERIOD = 10
 
 _CONNECTION_PACKAGES = ("asyncio", "socket", "ssl", "threading", "trio", "websockets")
 _OPAQUE_CONTAINERS = ("queue", "_queue", "asyncio.queues", "weakref", "_weakrefset")
@@ -55,6 +56,8 @@ class SkippedVariables:
         self._opaque = [name for name, value in self._values.items() if self._is_opaque(name, value)]
         self._contents: dict[str, tuple[Snapshot, int]] = {}
         """A copy of each mutable value, and after how many checks it is compared again."""
+        self._readings: dict[str, object] = {}
+        """The result of `read_unstorable` for each value that has one."""
         for name, value in self._values.items():
             self._copy(name, value)
 
@@ -70,7 +73,8 @@ class SkippedVariables:
             yield from self._check_new(is_saved)
         for name, original in list(self._values.items()):
             value = current.get(name, original)
-            if (value is not original or name in self._contents) and self._has_changed(name, original, value):
+            may_have_changed = value is not original or name in self._contents or name in self._readings
+            if may_have_changed and self._has_changed(name, original, value):
                 del self._values[name]
                 if not is_saved(name, value):
                     yield self._explain(name, value)
@@ -86,7 +90,9 @@ class SkippedVariables:
     def _copy(self, name: str, value: object) -> None:
         self._values[name] = value
         self._contents.pop(name, None)
-        if self._is_compared(value):
+        if (reading := libraries.read_unstorable(value)) is not None:
+            self._readings[name] = reading
+        elif self._is_compared(value):
             snapshot = Snapshot(self._catalog, value, VALUES_MAX, enters_unlisted=True)
             if snapshot.can_change:
                 self._contents[name] = snapshot, 1 + _size_of(snapshot) // VALUES_PER_CHECK
@@ -110,6 +116,9 @@ class SkippedVariables:
                 )
 
     def _has_changed(self, name: str, original: object, value: object) -> bool:
+        if name in self._readings:
+            reading = libraries.read_unstorable(value) if self._is_due(UNSTORABLE_PERIOD) else None
+            return reading not in (None, self._readings[name])
         snapshot, period = self._contents.get(name, (None, 1))
         if value is original:
             if snapshot is None or not self._is_due(period) or snapshot.is_intact():
@@ -162,6 +171,9 @@ class SkippedVariables:
             event = f"is a {type(value).__name__}"
             skipped = "what it cannot inspect"
             remedy = "keep its contents and its position in lists and numbers"
+        elif name in self._readings:
+            skipped = "what it cannot store"
+            remedy = "keep its contents in lists, numbers or bytes"
         elif self._holds_connections(value):
             skipped = "it"
             remedy = "keep what is state apart from its sockets and threads"

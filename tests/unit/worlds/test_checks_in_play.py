@@ -4,6 +4,7 @@ import itertools
 import re
 import sys
 import threading
+from contextlib import closing
 from unittest import mock
 
 import pytest
@@ -76,6 +77,9 @@ SKIPPED_STATE = {
     "turns": ("import itertools; turns = itertools.cycle('ab')", "next(turns)"),
     "DECK": ("DECK = (each for each in range(9))", "next(DECK)"),
     "orders": ("import queue; orders = queue.Queue()", "orders.put(1)"),
+    "terrain": ("import pygame; terrain = pygame.mask.Mask((9, 9))", "terrain.set_at((8, 8))"),
+    "chat": ("import io; chat = io.StringIO()", "chat.write('hi')"),
+    "match": ("import argparse; match = argparse.Namespace(turn=0)", "match.turn += 1"),
     "phase": ("def bid(): pass\nphase = bid", "global phase; phase = play"),
 }
 
@@ -92,6 +96,23 @@ def test_a_skipped_global_gets_one_warning_and_is_still_not_stored(host_type, na
     assert host.codec.restore(host.saved).variables == {}
 
 
+def test_a_database_gets_a_warning_only_once_it_changes(monkeypatch, caplog):
+    model = model_with(monkeypatch, "import sqlite3; db = sqlite3.connect(':memory:')", "pass")
+    with closing(model.db):
+        model.db.execute("create table scores (points)")
+        host = OwnServer(model, stored(model))
+        assert not caplog.messages
+        host.play(lambda world: model.db.execute("insert into scores values (1)"))
+    assert "model.db has changed" in caplog.text
+
+
+def test_a_games_module_may_have_the_name_of_a_standard_one(monkeypatch, caplog, tmp_path):
+    module_of(monkeypatch, "class Wave: pass", "wave").__file__ = str(tmp_path / "wave.py")
+    model = model_with(monkeypatch, "from wave import Wave; current = Wave()", "pass")
+    with pytest.raises(UsageError, match="Wave"):
+        OwnServer(model, stored(model))
+
+
 @each_host
 @pytest.mark.parametrize(("function", "expected"), [("stored", {"model.ROUND": 1}), ("transient", {})])
 def test_both_remedies_for_a_skipped_global_work_when_pasted(host_type, function, expected, monkeypatch, caplog):
@@ -104,7 +125,7 @@ def test_both_remedies_for_a_skipped_global_work_when_pasted(host_type, function
     assert host.codec.restore(host.saved).variables == expected
 
 
-@pytest.mark.parametrize("name", ["turns", "phase"])
+@pytest.mark.parametrize("name", ["turns", "phase", "terrain"])
 def test_a_local_room_also_reports_what_cannot_be_inspected(name, monkeypatch):
     model = model_with(monkeypatch, *SKIPPED_STATE[name])
     game = game_of(model, stored(model))

@@ -291,6 +291,20 @@ def test_a_counter_behind_a_lazy_import_is_reported(write_modules, name):
 
 
 @python315
+@pytest.mark.parametrize("source", ["late_game", "late_screens"])
+def test_a_lazy_import_does_not_run_the_main_script_again(write_modules, monkeypatch, tmp_path, capsys, source):
+    rules = write_modules(
+        late_rules=f"lazy from {source} import Screen\nWorld = list",
+        late_game="print('started'); Screen = int",
+        late_screens="from late_game import Screen",
+    )
+    module_of(monkeypatch, "", "__main__").__file__ = str(tmp_path / "late_game.py")
+    play(rules, "world.append(1)")
+    assert capsys.readouterr().out == ""
+    assert rules.Screen is int
+
+
+@python315
 def test_a_lazily_imported_type_and_clock_work(write_modules, monkeypatch):
     monkeypatch.delitem(sys.modules, "fractions", raising=False)
     source = """
