@@ -4,7 +4,6 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from failover import UsageError
 from failover.worlds.annotated.conversion import Mismatch
 from failover.worlds.codec import WorldCodec
 from failover.worlds.environment.stale_references import StaleReferences
@@ -45,7 +44,8 @@ class LiveWorld:
         world = self._world_of(state)
         written = self._write(world)
         self._warn_of_missing_variables(world)
-        self._check_references(written)
+        for problem in self._stale.problems(written):
+            self._codec.notices.warn(problem)
         if written.data != self._latest:
             try:
                 if not self._latest:
@@ -88,12 +88,6 @@ class LiveWorld:
         written = self._codec.write(world, self._numbering)
         self._numbering = written.numbering
         return written
-
-    def _check_references(self, written: Written) -> None:
-        if problem := self._stale.find(written):
-            if self._codec.model.name == "attach":  # in any other process, the client may have made the change
-                raise UsageError(problem)
-            self._codec.notices.warn(problem)
 
     def _warn_of_missing_variables(self, world: World) -> None:
         """In a room, `setup` may create a variable. A server has created them all by its first save."""

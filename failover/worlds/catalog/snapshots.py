@@ -113,6 +113,16 @@ class Snapshot:
         except Exception:  # a new value's `__eq__` can raise anything
             return False
 
+    def find_changed(self) -> list[Any]:
+        """Return the objects whose own items or lasting attributes have changed."""
+        changed = []
+        for part in self.parts:
+            with suppress(Exception):  # a new value's `__eq__` can raise anything
+                if _is_intact(part):
+                    continue
+            changed.append(part.value)
+        return changed
+
     def refreshed(self) -> Snapshot:
         """Return a snapshot of the current contents, which is this one if they are intact."""
         if self.is_intact():

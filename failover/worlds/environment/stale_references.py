@@ -1,17 +1,23 @@
-"""Notices when a server changes an object that loading has replaced, so that no save includes the change."""
+"""Warns when a server changes an object that loading has replaced, so that no save includes the change.
+
+Such an object can also be a cache or a template, so the save is not refused.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from failover.worlds.catalog.catalog import Catalog
 from failover.worlds.catalog.libraries import is_random_source
-from failover.worlds.catalog.snapshots import IMMUTABLE, START_VALUES, Snapshot
-from failover.worlds.environment.variables import REFILLED, StoredVariables
+from failover.worlds.catalog.snapshots import Snapshot
+from failover.worlds.environment.variables import StoredVariables
 from failover.worlds.graph.writer import Written
+
+VALUES_MAX = 20_000
+"""How much of each variable is watched. Copying it delays a host migration."""
 
 
 class StaleReferences:
-    """Watches what the `stored` variables held before the latest `load`."""
+    """Watches what each `stored` variable held before it was first replaced, until that changes."""
 
     def __init__(self, catalog: Catalog, variables: StoredVariables) -> None:
         self._catalog = catalog
@@ -20,32 +26,22 @@ class StaleReferences:
 
     @contextmanager
     def loading(self) -> Iterator[None]:
-        """Remember the objects that the block replaces. For a container that it refills, those are the items."""
+        """Remember the objects that the block replaces."""
         before = self._variables.current()
-        items = {name: value.copy() for name, value in before.items() if type(value) in REFILLED}
         yield
         after = self._variables.current()
-        self._replaced = {}
         for name, value in before.items():
-            replaced = items.get(name) if after.get(name) is value else value
-            snapshot = Snapshot(self._catalog, replaced, START_VALUES)
-            if snapshot.can_change and not is_random_source(type(value)):
-                self._replaced[name] = snapshot
+            if name not in self._replaced and after.get(name) is not value:
+                self._replaced[name] = Snapshot(self._catalog, value, VALUES_MAX)
 
-    def find(self, written: Written) -> str:
-        """Return the problem if such an object has changed outside the world that was written, or else ""."""
-        for name, old in list(self._replaced.items()):
-            if old.is_intact():
-                continue
-            new = old.refreshed()
-            mutable = {id(part.value) for part in old.parts if part.kind.base not in IMMUTABLE}
-            if (mutable - self._catalog.constants.keys()) & written.all_objects.keys():
-                del self._replaced[name]  # the server uses it on purpose, for example for the next match
-            elif old.changes(new):
-                return (
-                    f"an object that {name} held before load() has changed, and no save includes it; call load() "
-                    f"before you keep a reference to {name} or to anything in it"
+    def problems(self, written: Written) -> Iterator[str]:
+        """Yield a warning for each variable whose old value has changed outside the world that was written."""
+        for name in [name for name, old in self._replaced.items() if not old.is_intact()]:
+            changed = [
+                each for each in self._replaced.pop(name).find_changed() if not is_random_source(type(each))
+            ]
+            if set(map(id, changed)) - written.all_objects.keys() - self._catalog.constants.keys():
+                yield (
+                    f"an object that {name} held before load() has changed, and no save includes it; if it is "
+                    f"state, call load() before you keep a reference to {name} or to anything in it"
                 )
-            else:
-                self._replaced[name] = new
-        return ""

@@ -17,8 +17,7 @@ from failover.worlds.environment.variable_lock import VARIABLE_LOCK
 from failover.worlds.format import ATOMS, Unreadable
 from failover.worlds.model import World
 
-REFILLED = (list, deque, dict, set, defaultdict, OrderedDict, Counter)
-"""The containers that keep their identity when a server loads them."""
+_CONTAINERS = (list, deque, dict, set, defaultdict, OrderedDict, Counter)
 
 
 def prefix_of(owner: type | ModuleType) -> str:
@@ -47,6 +46,9 @@ class StoredVariables:
         self._owner_names = {each.__name__.rpartition(".")[2] for each in namespaces_in(modules)}
         self._aliases = self._find_aliases(catalog, modules.values())
         """The stored name for each other global with the same object, as after `from model import bullets`."""
+        initial = self.current().items()
+        self._empty = {key: value for key, value in initial if type(value) in _CONTAINERS and not value}
+        """The containers that started empty, and so cannot be the template for a new match."""
 
     def __bool__(self) -> bool:
         return bool(self._places)
@@ -117,7 +119,7 @@ class StoredVariables:
     def adopt(self, values: dict[str, Any], unshared: Container[int]) -> dict[str, Any]:
         """Give the variables these values for good. Return those for which this program has no variable.
 
-        A container is refilled if possible, because the program may hold it anywhere, as in a default argument.
+        A container that started empty is refilled, because the program may hold it anywhere, as in an attribute.
 
         Args:
             unshared: The IDs of the values to which no other part of the state refers.
@@ -129,9 +131,9 @@ class StoredVariables:
             self._aliases |= self._find_aliases(self._catalog, self._catalog.find_modules().own.values())
             holders = Counter(map(id, own.values()))
             values = values.copy()
-            for key in own.keys() & values.keys():
-                old = own[key]
-                is_free = holders[id(old)] == 1 and id(old) not in self._catalog.constants
+            for key in self._empty.keys() & values.keys():
+                old = self._empty[key]
+                is_free = own.get(key) is old and holders[id(old)] == 1 and id(old) not in self._catalog.constants
                 if is_free and id(values[key]) in unshared and _refill(old, values[key]):
                     values[key] = old
             self._assign(values)
@@ -169,7 +171,7 @@ class StoredVariables:
 
 def _refill(old: Any, new: Any) -> bool:
     """Give a standard container the items of another. Return False if it cannot become equivalent to that one."""
-    if old is new or type(old) is not type(new) or type(old) not in REFILLED:
+    if old is new or type(old) is not type(new):
         return False
     if any(getattr(old, name, None) != getattr(new, name, None) for name in ("maxlen", "default_factory")):
         return False

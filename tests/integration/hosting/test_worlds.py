@@ -45,11 +45,12 @@ async def test_the_next_host_continues_the_objects_the_counters_and_the_clock(ar
 
 @pytest.mark.parametrize("kind", [dict, list, set])
 async def test_a_stored_container_keeps_the_references_that_were_taken_before_loading(arena, model, kind):
-    model.scores = kind({"Ada": 5})
+    held = model.scores = kind()
     model.shared = []
     ada, ben = await arena.gather(2, state_types=[model, stored(model, "scores", "shared")])
+    model.scores = kind({"Ada": 5})
     await ada.save({"shared": model.shared})
-    held = model.scores = kind()
+    model.scores = held
     await ada.laptop.close()
     world = (await host_among(ben)).world
     assert held == kind({"Ada": 5})

@@ -1,8 +1,7 @@
-"""A server cannot silently lose moves through a reference that it took before `load`."""
+"""A server gets a warning if it makes moves through a reference that it took before `load`."""
 
 import pytest
 
-from failover import UsageError
 from failover.hosting.save_queue import SaveQueue
 from failover.hosting.world import Keeper
 from failover.rooms import stored, transient
@@ -17,16 +16,17 @@ MODEL = """
     class Game:
         def __init__(self):
             self.turn = 0
-            self.board = []
+            self.board = [Card(), None]
+            self.cells = [[Card() for _ in range(25)] for _ in range(25)]
             self.trump = ACE
             self.sockets = []
-            self.size = ()
+            self.rng = random.Random()
 
     ACE = Card()
     game = Game()
     hands = {"Ada": []}
+    marks = [0, 0]
     shared = []
-    rng = random.Random()
 """
 
 
@@ -34,61 +34,57 @@ MODEL = """
 def next_host(monkeypatch):
     """Return a model, and functions that load a first host's world into it and save it."""
 
-    def start(caller):
+    def start():
         model = module_of(monkeypatch, MODEL)
         entries = [model, stored(model), transient(model.Game, "sockets")]
-        return model, Keeper(caller, entries, 1, None, lambda: 0.0)
+        return model, Keeper("attach", entries, 1, None, lambda: 0.0)
 
-    def migrate(caller="attach"):
-        model, keeper = start(caller)
-        first = SaveQueue(None, lambda: None)
-        keeper.save([model.shared], first)
-        model, keeper = start(caller)
-        saves = SaveQueue(first.world, lambda: None)
-        return model, lambda: keeper.load(saves), lambda world: keeper.save(world, saves)
-
-    return migrate
+    model, first_keeper = start()
+    model.marks = [1, 0]
+    first = SaveQueue(None, lambda: None)
+    first_keeper.save([model.shared], first)
+    model, keeper = start()
+    saves = SaveQueue(first.world, lambda: None)
+    return model, lambda: keeper.load(saves), lambda world: keeper.save(world, saves)
 
 
 @pytest.mark.parametrize(
     ("reference", "move", "name"),
     [
-        ("game", "held.turn += 1", "model.game"),
-        ("game.board", "held.append(1)", "model.game"),
-        ("hands['Ada']", "held.append(1)", "model.hands"),
-        ("shared", "held.append(1)", "model.shared"),
+        ("game", "held.turn += 1", "game"),
+        ("game.board", "held.reverse()", "game"),
+        ("game.cells", "held[-1][-1].is_open = True", "game"),
+        ("hands['Ada']", "held.append(1)", "hands"),
+        ("marks", "held[1] = 1", "marks"),
+        ("shared", "held.append(1)", "shared"),
     ],
 )
-def test_a_script_cannot_confirm_a_move_that_the_save_lacks(next_host, reference, move, name):
-    model, load, save = next_host()
+def test_a_move_that_the_save_lacks_gets_a_warning(next_host, caplog, reference, move, name):
+    model, load, save = next_host
     held = eval(reference, vars(model))
+    load()
     world = load()
     save(world)
     exec(move, {"held": held})
-    for _ in range(2):
-        with pytest.raises(UsageError, match=rf"an object that {name} held before load\(\) has changed"):
-            save(world)
-
-
-def test_a_server_beside_its_client_gets_a_warning(next_host, caplog):
-    model, load, save = next_host("share_hosting")
-    held = model.game
-    world = load()
-    held.turn += 1
     save(world)
-    assert "an object that model.game held before load() has changed" in caplog.text
+    (message,) = caplog.messages
+    assert message.startswith(f"an object that model.{name} held before load() has changed")
 
 
-def test_references_that_lose_nothing_are_allowed(next_host, caplog):
-    model, load, save = next_host()
-    game, hands, rng = model.game, model.hands, model.rng
+@pytest.mark.parametrize("use", ["old.sockets = [1]", "old.rng.random()", "model.game = old; old.turn += 1"])
+def test_a_reference_that_loses_nothing_gets_none(next_host, caplog, use):
+    model, load, save = next_host
+    old = model.game
     world = load()
-    game.sockets = [object()]
-    hands["Ben"] = [rng.random()]
-    save(world)
-    model.game = game  # the next match
-    game.turn += 1
+    exec(use, {"model": model, "old": old})
     save(world)
     model.game = model.Game()
     save(world)
-    assert "before load" not in caplog.text
+    assert not caplog.messages
+
+
+def test_loading_leaves_a_starting_value_as_it_is(next_host):
+    model, load, _ = next_host
+    template = model.marks
+    load()
+    assert (model.marks, template) == ([1, 0], [0, 0])
