@@ -12,6 +12,7 @@ from failover.ids import LogIndex, MemberId
 from failover.logs import remembering
 from failover.messages import DigestReport
 from failover.node.runtime.context import NodeContext
+from failover.raft.core import Core
 from failover.util.trio_tools import ki_protected
 
 log = remembering(logging.getLogger("failover"))
@@ -50,7 +51,7 @@ class DivergenceCheck:
         _keep(self._digests, index, digest)
         if is_host:
             self._report(DigestReport(index, digest))
-        if (reported := self._reported.pop(index, None)) is not None:
+        if (reported := self._reported.pop(index, None)) is not None and not is_host:
             self.compare(*reported)
 
     def _report(self, report: DigestReport) -> None:
@@ -72,7 +73,7 @@ class DivergenceCheck:
         may_host = loop.engine.view.leader in (sender, None)  # just after startup, the leader may not be known yet
         if ours is None and index > self._context.replica.applied_index and may_host:
             _keep(self._reported, index, (sender, report))
-        if ours is None or ours == report.digest:
+        if ours is None or ours == report.digest or not self._shares_log_with(sender):
             return
         self._context.events.put(StateDiverged(index, sender))
         if not self._has_warned:
@@ -85,6 +86,17 @@ class DivergenceCheck:
             )
         if sender == loop.engine.view.leader:
             loop.send(sender, DigestReport(report.index, ours))
+
+    def _shares_log_with(self, peer: MemberId) -> bool:
+        """After a restored backup, another leader's entries can differ, and so do the states."""
+        engine = self._context.loop.engine
+
+        def shares_log(core: Core, now: float) -> bool:
+            has_leaders_entry = core.log.term_at(core.commit_index) == core.term
+            has_conflict = peer in engine.checkpoints.conflicts
+            return has_leaders_entry and core.leader in (peer, core.me) and not has_conflict
+
+        return engine.with_core(shares_log)
 
     def clear(self) -> None:
         """Forget all recorded state hashes. Call this when this member starts a new branch of the history."""

@@ -5,7 +5,7 @@ import trio
 
 from failover import Settings, Timing
 from failover.node.recovery.forks import conflicts
-from failover.rooms import MovesDiscarded, saved_rooms
+from failover.rooms import MovesDiscarded, OutOfSync, saved_rooms
 from tests.integration.rooms.support.backups import back_up
 from tests.support.tiers import grid
 from tests.support.waiting import until
@@ -174,6 +174,31 @@ async def test_a_friend_who_got_a_backup_as_a_snapshot_does_not_overwrite_the_in
     ada = await resume(party, ada, "Ada")
     await ada.until(lambda room: room.is_split and room.view)
     assert moves_of(ada) == ["Ada: gold"] * 5
+
+
+async def test_the_digests_of_two_histories_are_not_taken_for_a_bug(party, monkeypatch):
+    ada, ben, cyn = await party.match()
+    await trio.sleep(3)
+    restore = back_up(save_of("Ben"))
+    arrive = cyn.transport.arrive
+
+    def arrive_if_small(at, data, source):
+        if len(data) < 150:
+            arrive(at, data, source)
+
+    with monkeypatch.context() as patch:  # Cyn gets the commit index and the digests, but no entries
+        patch.setattr(cyn.transport, "arrive", arrive_if_small)
+        await write(ada, "gold" * 50, 100)
+        await trio.sleep(1)
+        party.air.cut.add(ada.transport.address)
+        await ben.crash()
+    restore()
+    await resume(party, ben, "Ben")
+    await trio.sleep(10)
+    await write(cyn, "later", 100)
+    party.air.cut.clear()
+    await ada.until(lambda room: room.is_split)
+    assert not ada.seen(OutOfSync) + cyn.seen(OutOfSync)
 
 
 async def test_two_sides_that_both_have_a_quorum_report_the_split(party):
