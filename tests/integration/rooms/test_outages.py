@@ -396,6 +396,28 @@ async def test_a_large_game_can_be_continued_if_its_download_fails(party, monkey
     assert moves(ada) == ["together", "Ada alone"]
 
 
+@pytest.mark.parametrize("choice", ["alone", "rejoin"])
+async def test_a_failed_download_does_not_lead_to_a_third_copy_without_consent(party, monkeypatch, choice):
+    ada, ben, cyn = await party.match()
+    cyn.turn_wifi_off()
+    await ada.room.send(Diary.write, "together")
+    await trio.sleep(1)
+    ada.turn_wifi_off()
+    for each in (ben, cyn):
+        await each.until(lambda room: room.is_paused)
+        await each.room.continue_alone()
+        await each.room.send(Diary.write, "alone")
+    monkeypatch.setattr(archives, "delete_oldest", lambda _: party.air.lose(ben.transport.address))
+    ada.turn_wifi_on()
+    await trio.sleep(20)
+    cyn.turn_wifi_on()
+    await ada.until(lambda room: room.is_split)
+    await ada.room.prompt.find(choice).choose()
+    await ada.until(lambda room: not room.is_paused)
+    await ada.room.send(Diary.write, "later")
+    assert moves(ada) == ["together" if choice == "alone" else "alone", "later"]
+
+
 @pytest.mark.parametrize("off_s", [*long(2.0, 2.05), 2.1, *long(2.15, 2.2, 2.3)])
 async def test_a_brief_connection_does_not_let_an_offline_computer_continue(party, off_s):
     _, ben = await party.match(Impatient, TWO)
