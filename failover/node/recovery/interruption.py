@@ -259,7 +259,7 @@ def describe_split_end(event: Event) -> str:
         case GenerationMet(ended_by="", has_host=False):
             return f"{event.name}'s game is paused."
         case Stopped(error=Superseded()):
-            return "You are joining the other game."
+            return "You are switching to another copy of the game."
         case Stopped():
             return "You are leaving this game."
         case _:

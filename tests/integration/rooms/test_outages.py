@@ -418,6 +418,40 @@ async def test_a_failed_download_does_not_lead_to_a_third_copy_without_consent(p
     assert moves(ada) == ["together" if choice == "alone" else "alone", "later"]
 
 
+@pytest.mark.parametrize("is_older_fork", [False, True])
+async def test_a_failed_download_does_not_make_a_lagging_copy_look_newer(party, monkeypatch, is_older_fork):
+    ada, ben, cyn, dev = await party.match(Diary, ("Ada", "Ben", "Cyn", "Dev"))
+    cyn.turn_wifi_off()
+    await trio.sleep(10)
+    await ada.room.send(Diary.write, "together")
+    await trio.sleep(1)
+    ada.turn_wifi_off()
+    if is_older_fork:  # Ada returns to the original copy, from which Cyn has forked earlier
+        founders = [ada, cyn]
+    else:  # Ada joins Ben's fork, and Cyn is still in the original copy
+        founders = [ben]
+        await dev.crash()
+    for each in founders:
+        await each.until(lambda room: room.is_paused)
+        await each.room.continue_alone()
+    await founders[-1].room.send(Diary.write, "alone")
+    await trio.sleep(10)
+
+    def lose_the_others(_):
+        for each in (ben, dev):
+            party.air.lose(each.transport.address)
+
+    monkeypatch.setattr(archives, "delete_oldest", lose_the_others)
+    ada.turn_wifi_on()
+    await trio.sleep(20)
+    cyn.turn_wifi_on()
+    await trio.sleep(20)
+    ada.seen()
+    await ada.room.prompt.find("alone").choose()
+    await ada.until(lambda room: not room.is_paused)
+    assert moves(ada) == ["together"]
+
+
 @pytest.mark.parametrize("off_s", [*long(2.0, 2.05), 2.1, *long(2.15, 2.2, 2.3)])
 async def test_a_brief_connection_does_not_let_an_offline_computer_continue(party, off_s):
     _, ben = await party.match(Impatient, TWO)

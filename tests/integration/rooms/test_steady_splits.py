@@ -82,7 +82,10 @@ async def test_a_player_who_has_returned_and_splits_off_again_is_asked_about(sid
     ada, ben, _ = sides
     await ada.room.rejoin()
     await trio.sleep(10)
-    assert (endings(ada), endings(ben)) == (["You are joining the other game."], ["The game is no longer split."])
+    assert (endings(ada), endings(ben)) == (
+        ["You are switching to another copy of the game."],
+        ["The game is no longer split."],
+    )
     await split_off(ada, ben)
     assert is_asked(ada) and is_asked(ben)
 

@@ -308,12 +308,6 @@ class Generations:
         """Return where the logs of members ended when they left `generation`, as far as this member knows."""
         return tuple(each for each in self._departures if each.generation == generation)
 
-    @property
-    def last_left(self) -> Generation | None:
-        """The latest generation whose log this member has given up."""
-        own = [each.generation for each in self._departures if each.member == self._context.me]
-        return own[-1] if own else None
-
     def given_up_by(self, member: MemberId) -> LogEnd | None:
         """Return the log of `member` whose loss was accepted when this member continued alone, if any."""
         return next((each for each in reversed(self._given_up) if each.member == member), None)

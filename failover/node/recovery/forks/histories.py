@@ -65,27 +65,18 @@ class Histories:
         last_play = max((index for index in moves if index <= facts.confirmable), default=0)
         # A fork commits its founder's whole log. The parent generation may yet overwrite the same entries.
         is_peer_in_parent = shared.generation == theirs.line[0].generation
-        has_earlier_play = self._may_lack_fallback(theirs, shared)
+        # During a rejoin's download, the member's play is in its fallback, which the peer may lack.
+        has_fallback = self._generations.can_fall_back
         return Comparison(
             end=facts.end,
             shared=shared,
             matched=facts.matched,
             has_moves=max(moves) > facts.matched,
-            has_play=last_play > facts.matched or has_earlier_play,
-            is_loss_accepted=last_play <= facts.given_up and not has_earlier_play,
+            has_play=last_play > facts.matched or has_fallback,
+            is_loss_accepted=last_play <= facts.given_up and not has_fallback,
             is_final=not (is_peer_in_parent and theirs.committed < last_play <= facts.matched),
             is_current=facts.is_current,
         )
-
-    def _may_lack_fallback(self, theirs: Lineage, shared: Ancestor) -> bool:
-        """Return whether a peer may lack play that this member holds only in its fallback, during a rejoin.
-
-        That play is in the generation that this member has left, in the one that it is joining, and in the forks
-        of the latter.
-        """
-        if not self._generations.can_fall_back or shared.generation == self._engine.generation:
-            return False
-        return theirs.line[0].generation != self._generations.last_left
 
     def _read_log(
         self,

@@ -133,6 +133,8 @@ class OutageWatch:
         can_continue = (can_begin or self._generations.can_fall_back) and not self._stalls.is_disk_failing
         outage = replace(outage, can_continue=can_continue, lost_entries=self._generations.loss().entries)
         decision = self._decide(lost_entries=outage.lost_entries, can_begin=can_begin)
+        if self._generations.can_fall_back:  # the fallback has many of the entries that the download lacks
+            outage = replace(outage, lost_entries=0)
         if self._continuation is not None:
             outage = self._continuation.describe(outage)
         if isinstance(decision, Wait):
