@@ -12,14 +12,15 @@ from typing import Annotated, cast
 from failover.encoding.bounds import MaxSize
 from failover.encoding.codec import Codec
 from failover.errors import MalformedBytes
-from failover.ids import Term, immutable
+from failover.ids import LogIndex, Term, immutable
 from failover.logs import player_logger
-from failover.messages import WIRE, JoinAccepted
+from failover.messages import LINEAGE_MAX, WIRE, JoinAccepted
 from failover.node.bootstrap.history_notes import term_ends
 from failover.node.bootstrap.join_client import NOTE_CLUSTER
 from failover.node.runtime.surroundings import Entropy
 from failover.raft.effects import HardState, SnapshotMeta, Write
 from failover.raft.messages import Entry
+from failover.state.log_records import Ancestor
 from failover.storage.contract import Storage, Stored
 
 log = player_logger()
@@ -28,6 +29,8 @@ NOTE_FALLBACK = "fallback"
 """The key of the metadata record that stores the old history. It is written atomically with the log's reset."""
 NOTE_FALL_BACK_NOW = "fall back"
 """The key of the metadata record that asks the next start to fall back. It names the generation to abandon."""
+NOTE_FALLBACK_PLAY = "fallback play"
+"""The key of the metadata record that stores a `Play`. It is written before the plan to rejoin."""
 SIZE_MAX = 32 * 1024 * 1024
 """A larger history is kept only in its archive."""
 
@@ -40,7 +43,24 @@ class _History:
     entries: Annotated[tuple[Entry, ...], MaxSize(SIZE_MAX)]
 
 
+@immutable
+class Play:
+    """Locates the old history's play, so that it can be compared with a peer's history during the download."""
+
+    line: Annotated[tuple[Ancestor, ...], MaxSize(LINEAGE_MAX)]
+    last_index: LogIndex
+
+
 _CODEC = Codec({1: _History})
+PLAY_CODEC = Codec({1: Play})
+
+
+def stored_play(storage: Storage) -> Play | None:
+    """Return None if the record is missing, as after a rejoin that 0.7.0 has begun."""
+    try:
+        return cast(Play, PLAY_CODEC.decode_untrusted(storage.get_note(NOTE_FALLBACK_PLAY) or b""))
+    except MalformedBytes:
+        return None
 
 
 def encode_history(storage: Storage) -> bytes | None:

@@ -418,6 +418,25 @@ async def test_a_failed_download_does_not_lead_to_a_third_copy_without_consent(p
     assert moves(ada) == ["together" if choice == "alone" else "alone", "later"]
 
 
+async def test_a_failed_download_leads_to_a_third_copy_that_has_every_move(party, monkeypatch):
+    ada, ben, cyn = await party.match()
+    await ada.room.send(Diary.write, "together")
+    await trio.sleep(1)
+    ada.turn_wifi_off()
+    cyn.turn_wifi_off()
+    for each in (ben, cyn):
+        await each.until(lambda room: room.is_paused)
+        await each.room.continue_alone()
+        await each.room.send(Diary.write, "alone")
+    monkeypatch.setattr(archives, "delete_oldest", lambda _: party.air.lose(ben.transport.address))
+    ada.turn_wifi_on()
+    await trio.sleep(20)
+    cyn.turn_wifi_on()
+    await ada.until(lambda room: not room.is_paused)
+    assert moves(ada) == ["together", "alone"]
+    assert not ada.seen(Split)
+
+
 @pytest.mark.parametrize("is_older_fork", [False, True])
 async def test_a_failed_download_does_not_make_a_lagging_copy_look_newer(party, monkeypatch, is_older_fork):
     ada, ben, cyn, dev = await party.match(Diary, ("Ada", "Ben", "Cyn", "Dev"))

@@ -46,6 +46,8 @@ class Comparison:
     """False while the peer holds some of this member's play in entries that its leader could still overwrite."""
     is_current: bool
     """Whether this member has caught up with its own generation, so that the result holds for its whole side."""
+    last_play: LogIndex = LogIndex(0)
+    """The index of the last play in the local log that may have been confirmed."""
 
     @property
     def needs_consent(self) -> bool:

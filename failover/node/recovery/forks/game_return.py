@@ -306,4 +306,4 @@ class GameReturn:
             is_newcomer=peer.standing is Standing.UNKNOWN,
             is_verified=peer.is_verified,
         )
-        leaving.leave(self._context, self._generations, plan)
+        leaving.leave(self._context, self._generations, plan, comparison)

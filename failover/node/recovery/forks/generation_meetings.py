@@ -373,7 +373,7 @@ class GenerationMeetings:
             [self._directory.info(each) for each in contacts],
             attempts=attempts,
         )
-        leaving.leave(self._context, self._generations, plan)
+        leaving.leave(self._context, self._generations, plan, comparison)
 
 
 def _outline(event: GenerationMet) -> tuple[object, ...]:

@@ -14,6 +14,7 @@ from dataclasses import replace
 
 from failover.ids import LogEnd, LogIndex, MemberId, immutable
 from failover.messages import Lineage
+from failover.node.bootstrap.fallback import Play, stored_play
 from failover.node.bootstrap.history_notes import OWN_TERMS_MAX
 from failover.node.recovery.forks.fork_rules import Comparison
 from failover.node.recovery.forks.generations import Generations
@@ -44,6 +45,7 @@ class Histories:
         self._engine = context.loop.engine
         self._replica = context.replica
         self._generations = generations
+        self._fallback_play = stored_play(context.storage)
         self._previewed_end: TermEnd | None = None
         self._previewed_moves: list[LogIndex] = []
         """The indexes of the play among the entries that were unapplied when the log ended at `_previewed_end`."""
@@ -65,17 +67,18 @@ class Histories:
         last_play = max((index for index in moves if index <= facts.confirmable), default=0)
         # A fork commits its founder's whole log. The parent generation may yet overwrite the same entries.
         is_peer_in_parent = shared.generation == theirs.line[0].generation
-        # During a rejoin's download, the member's play is in its fallback, which the peer may lack.
-        has_fallback = self._generations.can_fall_back
+        # During a rejoin's download, the member's play is in its fallback instead of its log.
+        lacks_fallback = self._generations.can_fall_back and not _has_play(theirs, self._fallback_play)
         return Comparison(
             end=facts.end,
             shared=shared,
             matched=facts.matched,
             has_moves=max(moves) > facts.matched,
-            has_play=last_play > facts.matched or has_fallback,
-            is_loss_accepted=last_play <= facts.given_up and not has_fallback,
+            has_play=last_play > facts.matched or lacks_fallback,
+            is_loss_accepted=last_play <= facts.given_up and not lacks_fallback,
             is_final=not (is_peer_in_parent and theirs.committed < last_play <= facts.matched),
             is_current=facts.is_current,
+            last_play=LogIndex(last_play),
         )
 
     def _read_log(
@@ -139,6 +142,15 @@ class Histories:
             self._previewed_moves = replica.preview_moves(facts.unapplied)
             self._previewed_end = facts.end
         return [replica.last_move_index, *self._previewed_moves]
+
+
+def _has_play(theirs: Lineage, play: Play | None) -> bool:
+    """Return whether a peer's history is known to include the play of a history that was given up."""
+    if play is None:
+        return False
+    shared = common_ancestor(play.line, theirs.line)
+    terms = next((each.terms for each in play.line if each.generation == shared.generation), ())
+    return play.last_index <= shared_index(terms, shared)
 
 
 def last_confirmable(log: LogReader, committed: LogIndex, me: MemberId, departures: Sequence[LogEnd]) -> LogIndex:

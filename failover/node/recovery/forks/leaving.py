@@ -8,6 +8,8 @@ from functools import partial
 
 from failover.errors import Superseded
 from failover.ids import Generation
+from failover.messages import LINEAGE_MAX
+from failover.node.bootstrap.fallback import NOTE_FALLBACK_PLAY, PLAY_CODEC, Play
 from failover.node.bootstrap.rejoin import (
     NOTE_REJOIN,
     PAST_GENERATIONS_MAX,
@@ -60,7 +62,9 @@ def plan_rejoin(
     )
 
 
-def leave(context: NodeContext, generations: Generations, plan: Rejoin | RejoinAsJoiner) -> None:
+def leave(
+    context: NodeContext, generations: Generations, plan: Rejoin | RejoinAsJoiner, comparison: Comparison
+) -> None:
     """Store the plan, and then stop the member with `Superseded`.
 
     The engine must have stopped already. Otherwise, it could confirm a move while the plan is being written.
@@ -70,5 +74,8 @@ def leave(context: NodeContext, generations: Generations, plan: Rejoin | RejoinA
         "this member stopped in order to move to another branch of the cluster's history (generation "
         f"{plan.generation.hex()[:6]}); open the same storage file again to finish rejoining"
     )
+    if not generations.can_fall_back:  # a partial download does not replace the fallback
+        play = PLAY_CODEC.encode(Play(generations.lineage()[:LINEAGE_MAX], comparison.last_play))
+        context.loop.engine.writer.run(partial(context.storage.set_note, NOTE_FALLBACK_PLAY, play), lambda _: None)
     note = partial(context.storage.set_note, NOTE_REJOIN, REJOIN_CODEC.encode(plan))
     context.loop.engine.writer.run(note, lambda _: context.lifecycle.stop(error))
