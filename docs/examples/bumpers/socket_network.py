@@ -21,10 +21,10 @@ class HostedServer(Server):
     def __init__(self, hosting: Hosting, epoch: Epoch, port: int) -> None:
         saved = hosting.load()
         world, seats = (model.World([]), {}) if saved is None else saved
-        super().__init__(port, world, seats)
         self.hosting = hosting
         self.epoch = epoch
         self.reached_at = time.monotonic()
+        super().__init__(port, world, seats)  # it calls `close` if the port is taken
 
     def admits(self, player: str) -> bool:
         if player not in {each.player_id for each in self.hosting.computers}:

@@ -23,7 +23,7 @@ class Server:
         try:
             self.socket.bind(("0.0.0.0", port))
         except OSError:
-            self.socket.close()
+            self.close()
             raise
 
     def step(self) -> None:
