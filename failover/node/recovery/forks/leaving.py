@@ -75,7 +75,8 @@ def leave(
         f"{plan.generation.hex()[:6]}); open the same storage file again to finish rejoining"
     )
     if not generations.can_fall_back:  # a partial download does not replace the fallback
-        play = PLAY_CODEC.encode(Play(generations.lineage()[:LINEAGE_MAX], comparison.last_play))
+        kept = min(comparison.last_play, comparison.matched)  # the application has agreed to give up the rest
+        play = PLAY_CODEC.encode(Play(generations.lineage()[:LINEAGE_MAX], kept))
         context.loop.engine.writer.run(partial(context.storage.set_note, NOTE_FALLBACK_PLAY, play), lambda _: None)
     note = partial(context.storage.set_note, NOTE_REJOIN, REJOIN_CODEC.encode(plan))
     context.loop.engine.writer.run(note, lambda _: context.lifecycle.stop(error))
