@@ -128,12 +128,13 @@ class GraphCodec(WorldCodec):
                 world.state = self._migrate_annotated(saved, convert, on_drop)
             return world
         loaded = read_untrusted(self.catalog, saved.data, resolver=self.resolver_for(saved))
+        unfinished = [each for section in loaded.sections for each in section.unfinished]
+        _complete_private(unfinished)
         world = self._fitted_world(loaded, saved, on_drop)
         with self.constants.watching():
             with self.variables.installed(world):
                 world.state = convert(world.state)
             kept = self.write(world, Numbering()).all_objects
-        unfinished = [each for section in loaded.sections for each in section.unfinished]
         _check_complete((value, form) for value, form in unfinished if id(value) in kept)
         return world
 
@@ -215,7 +216,7 @@ class GraphCodec(WorldCodec):
         return all(
             form.kind.codec_name in _EXACT_CODECS
             and form.stored == (*form.kind.tuple_fields, *form.names)
-            and not (form.discarded or form.lacking or form.convert or form.kind.rebuilds)
+            and not (form.discarded or form.lacking or form.convert or form.kind.rebuilds or form.kind.private)
             for form in forms
         )
 
@@ -258,6 +259,7 @@ class GraphCodec(WorldCodec):
 
     def finish(self, loaded: Loaded) -> None:
         """Check that decoded objects have all their attributes, and rebuild the transient ones."""
+        _complete_private(loaded.unfinished)
         _check_complete(loaded.unfinished)
         for value, form in loaded.unfinished:
             for entry in form.kind.rebuilds:
@@ -349,6 +351,12 @@ class GraphCodec(WorldCodec):
                 self._failed_rebuilds.add(entry)
                 frames = "".join(traceback.format_tb(error.__traceback__))
                 log.error("cannot rebuild %s; the game stays open\n%s%s", attribute, frames, summarize(error))
+
+
+def _complete_private(objects: Iterable[tuple[Any, Form]]) -> None:
+    for value, form in objects:
+        if form.kind.private:
+            form.kind.private.complete(value)
 
 
 def _check_complete(objects: Iterable[tuple[Any, Form]]) -> None:

@@ -6,16 +6,20 @@ import functools
 import inspect
 import sys
 import types
-from collections.abc import Iterator
+from collections import deque
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, Generic, NamedTuple
 
+from failover.worlds.annotated.recent_types import FROZEN_DICT
 from failover.worlds.format import ATOMS
 
 MISSING: Any = dataclasses.MISSING
 _HEAP_TYPE = 1 << 9
 _NATIVE_METHODS = (types.WrapperDescriptorType, types.MethodDescriptorType)
+_SAFE_FACTORIES = (list, dict, set, tuple, frozenset, deque, *FROZEN_DICT)
+"""Any other `default_factory` is the game's code, which stored bytes must not be able to call."""
 _STORED_MODULES = {"failover.hosting.server.attachment": "failover.hosting.script.attachment"}
 """A script can list `failover.hosting.Player`, whose stored name is part of the format, wherever it is defined."""
 
@@ -98,6 +102,13 @@ class Field(NamedTuple):
     default: Any = MISSING
     default_factory: Any = MISSING
 
+    @property
+    def safe_default(self) -> Callable[[], Any] | None:
+        """What returns the default without running any of the game's code, if anything does."""
+        if self.default is not MISSING:
+            return lambda: self.default
+        return self.default_factory if self.default_factory in _SAFE_FACTORIES else None
+
 
 def fields_of(cls: type) -> dict[str, Field]:
     """Return the fields of a dataclass, an attrs class or a pydantic model, or nothing for another class."""
@@ -108,7 +119,15 @@ def fields_of(cls: type) -> dict[str, Field]:
     return {name: _foreign_field(each) for name, each in declared.items()}
 
 
+def private_fields_of(cls: type) -> dict[str, Field]:
+    """Return the private attributes of a pydantic model, or nothing for another class."""
+    declared = class_attribute(cls, "__private_attributes__")
+    return {} if declared is MISSING else {name: _foreign_field(each) for name, each in declared.items()}
+
+
 def _foreign_field(declared: Any) -> Field:
+    if type(declared.default) in _SAFE_FACTORIES and not declared.default:  # pydantic copies a default of []
+        return Field(default_factory=type(declared.default))
     if type(declared.default) in ATOMS:  # both libraries mark other defaults with objects of their own
         return Field(declared.default)
     factory = getattr(declared, "default_factory", None) or getattr(declared.default, "factory", MISSING)

@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes, libraries
+from failover.worlds.catalog.private_attributes import SLOT, PrivateAttributes
 from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.declarations import Transient
 from failover.worlds.format import ATOMS, FormName
@@ -41,6 +42,7 @@ class Kind:
         self.declared: tuple[str, ...] = ()
         self.tuple_fields: tuple[str, ...] = ()
         """The fields of a named tuple. They are stored like attributes, so that they can be reordered."""
+        self.private: PrivateAttributes | None = None
         self.transients = _inherited(cls, transients)
         self.rebuilds = [each for each in self.transients if each.rebuild]
         if codec is None or codec.has_subclasses:
@@ -60,12 +62,20 @@ class Kind:
             self.dict_of = descriptor.__get__
         if self.base is tuple:
             self.tuple_fields = getattr(self.cls, "_fields", ())
+        if classes.private_fields_of(self.cls) and not self.is_transient(SLOT):
+            self.private = PrivateAttributes(self.cls, self.is_transient)
         if self.slots or self.dict_of:
             declared = classes.declared_attributes(self.cls)
             self.declared = tuple(name for name in declared if not self.is_transient(name))
 
     def attributes(self, value: Any) -> dict[str, Any]:
         """Return all attributes of an instance, including the transient ones."""
+        found = self._held_attributes(value)
+        if self.private:
+            self.private.unpack(found)
+        return found
+
+    def _held_attributes(self, value: Any) -> dict[str, Any]:
         found: dict[str, Any] = {}
         if self.tuple_fields:
             found.update(zip(self.tuple_fields, tuple.__iter__(value), strict=True))
@@ -106,7 +116,9 @@ class Kind:
         elif self._has_only_fields and tuple.__len__(value) == len(self.tuple_fields):
             return self._plan(*self.tuple_fields).form, list(tuple.__iter__(value))
         else:
-            attributes = self.attributes(value)
+            attributes = self._held_attributes(value)
+            if self.private:
+                self.private.drop_transient(attributes)
         form, sources = self._plan(*attributes)
         if self._is_sprite_group:
             _forget_killed_sprites(attributes)
@@ -120,6 +132,10 @@ class Kind:
     def is_transient(self, name: str) -> bool:
         """Return whether an attribute is left out of the state."""
         return name in self._transient_names
+
+    def is_private(self, name: str) -> bool:
+        """Return whether this is one of the `PrivateAttributes`."""
+        return self.private is not None and name in self.private.fields
 
     @cached_property
     def _transient_names(self) -> set[str]:
@@ -135,6 +151,8 @@ class Kind:
 
     def needs_placeholder(self, name: str) -> bool:
         """Return whether a transient attribute is loaded as None, rather than left to the class."""
+        if self.private and self.is_private(name):
+            return self.private.fields[name].safe_default is None
         return not classes.has_default(self.cls, name) and not classes.is_dunder(name)
 
     def hides_method(self, name: str) -> bool:
@@ -145,6 +163,8 @@ class Kind:
         """Set an attribute without running any of the class's code."""
         if name in self.slots:
             self.slots[name].__set__(value, item)
+        elif self.private and self.is_private(name):
+            self.private.dict_of(value)[name] = item
         else:
             assert self.dict_of is not None
             self.dict_of(value)[name] = item

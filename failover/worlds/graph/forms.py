@@ -1,7 +1,6 @@
 """Checks the names in a stored state against the catalog, and fits them to classes that have been edited since."""
 
 import dataclasses
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
@@ -18,9 +17,6 @@ from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.constants.identities import Resolver
 from failover.worlds.format import FormName, decode_form_untrusted
 from failover.worlds.graph import sprites
-
-_SAFE_FACTORIES = (list, dict, set, tuple, frozenset, deque, *FROZEN_DICT)
-"""Any other `default_factory` is the game's code, which stored bytes must not be able to call."""
 
 
 @dataclass(frozen=True)
@@ -120,11 +116,13 @@ def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None =
     elif sprites.is_plain_ordered_group(kind, stored):
         form.convert = sprites.convert_order
     form.names = tuple(name for name in names if name not in kind.tuple_fields)
+    if kind.private:
+        form.lacking += kind.private.required
     form.discarded = {at: name for at, name in enumerate(form.stored) if kind.is_transient(name)}
     form.is_verbatim = form.names == form.stored and not form.defaults
     for entry in kind.rebuilds:
         for name in kind.spellings(entry.name):
-            if name in form.names:
+            if name in form.names or kind.is_private(name):
                 form.rebuilt_names[entry.name] = name
     return form
 
@@ -174,9 +172,4 @@ def _default_of(cls: type, name: str) -> Callable[[], Any] | None:
     tuple_defaults = classes.class_attribute(cls, "_field_defaults")
     if tuple_defaults is not classes.MISSING and name in tuple_defaults:
         return partial(tuple_defaults.get, name)
-    declared: Any = classes.fields_of(cls).get(name)
-    if declared is None:
-        return None
-    if declared.default is not classes.MISSING:
-        return lambda: declared.default
-    return declared.default_factory if declared.default_factory in _SAFE_FACTORIES else None
+    return classes.fields_of(cls).get(name, classes.Field()).safe_default

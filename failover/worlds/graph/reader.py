@@ -239,7 +239,7 @@ class _Reader:
             row_forms.append(form)
             ends.append(end)
             kind = form.kind
-            if form.lacking or kind.rebuilds:
+            if form.lacking or kind.rebuilds or kind.private:
                 self._unfinished.append((row, form))
             try:
                 if codec is None or (kind.cls in _PLAIN_CONTAINERS and codec.fill and not form.stored):

@@ -46,7 +46,7 @@ class StaticSection(Numbering):
             kind = kinds.get(type(value))
             if kind is None or id(value) in catalog.constants:
                 continue
-            if kind.tuple_fields or kind.codec_name == "adapter":
+            if kind.tuple_fields or kind.private or kind.codec_name == "adapter":
                 return None
             encoded_form, _ = kind.split(value)
             form = resolve_untrusted(catalog, encoded_form)
