@@ -5,10 +5,13 @@ are never stored, so editing the rules between two sessions is no difference. Al
 lose a move: a computer whose types cannot hold the state is stopped by `rules.migration`.
 """
 
+import math
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
 from typing import NoReturn
+
+import trio
 
 from failover import Closed, Member, MemberId
 from failover.node.member_internals import MemberInternals
@@ -25,6 +28,8 @@ POLL_S = 0.5
 QUESTIONS_MAX = 10
 """How often a member is asked after it has connected. Failover 0.7.0 never answers."""
 LOWEST_FITNESS = 1
+RELOAD_S = 5.0
+"""How long no difference is announced after a server script has been edited. The computers reload it in turn."""
 
 
 class Copies:
@@ -41,6 +46,9 @@ class Copies:
         """How many questions each connected member has been sent. An answer counts as all of them."""
         self._reported: set[tuple[MemberId, bytes, bytes]] = set()
         """Each member that has been named, with its digest and the host's."""
+        self._latest: dict[MemberId, bytes] = {}
+        """The last known digest of each member, including this one. A script that fails has none for a while."""
+        self._quiet_until = -math.inf
         self._differs = False
         self.differing: frozenset[MemberId] = frozenset()
         """The members whose rules differ from the host's. Any thread may read this."""
@@ -87,7 +95,8 @@ class Copies:
                 self._review()
                 if self._differs:
                     internals.avoid_hosting(3 * POLL_S)
-                await poller.wait(is_idle=not is_asking and not self._differs)
+                is_reloading = trio.current_time() < self._quiet_until + POLL_S
+                await poller.wait(is_idle=not (is_asking or is_reloading or self._differs))
         finally:
             self._member = None
             self._questions.clear()
@@ -122,6 +131,13 @@ class Copies:
         if member.id in differing and not self._differs:
             MemberInternals(member).status_changed.notify()
         self._differs = member.id in differing
+        known = {each: digest for each, digest in digests.items() if digest}
+        if any(self._latest.get(each, digest) != digest for each, digest in known.items()):
+            self._quiet_until = trio.current_time() + RELOAD_S
+            MemberInternals(member).status_changed.notify()
+        self._latest = {each: digest for each, digest in (self._latest | known).items() if each in digests}
+        if trio.current_time() < self._quiet_until:
+            return
         names = {each.id: each.name for each in member.members if each.is_connected or each.id == member.id}
         for each in sorted(differing & names.keys()):
             difference = each, digests[each], hosted

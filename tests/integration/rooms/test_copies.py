@@ -69,6 +69,17 @@ async def test_a_copy_that_differs_is_named_and_is_the_last_to_take_over(party, 
     assert ben.seen(RulesDiffer) == cyn.seen(RulesDiffer) == expected
 
 
+@pytest.mark.parametrize("is_edited_everywhere", [True, False])
+async def test_computers_that_reload_an_edit_in_turn_do_not_differ(party, copy, is_edited_everywhere):
+    laptops = await gather(party, [copy(10), copy(10), copy(10)])
+    for laptop in laptops[: 3 if is_edited_everywhere else 2]:
+        laptop.room._link.copies.set_digest(b"edited")
+        await trio.sleep(1)
+    await trio.sleep(10)
+    expected = [] if is_edited_everywhere else [RulesDiffer("Cyn", "Ada")]
+    assert [each.seen(RulesDiffer) for each in laptops] == 3 * [expected]
+
+
 async def test_the_list_of_players_marks_a_copy_that_differs(party, copy):
     ada, *_ = await gather(party, [copy(10), copy(1), copy(10)])
     ada.seen()
