@@ -107,6 +107,16 @@ def _explain_second_call(earlier_place: str, place: str) -> str:
     return "attach() was called twice; call it once, in the server's script, and share its result"
 
 
+def _check_peer_address(address: tuple[Any, ...]) -> None:
+    if not isinstance(address, tuple | list) or len(address) < 2:
+        raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
+    if str(address[1]) == "0":
+        raise PermissionError(
+            f"{address[0]}:0 is a framework's placeholder for the peer's address; take the address from the "
+            'connection itself, as in environ["asgi.scope"]["client"]'
+        )
+
+
 class ServerHost(ABC):
     """A server script's access to the game. `attach` returns one. Any thread may call its methods.
 
@@ -214,7 +224,9 @@ class ServerHost(ABC):
         stops ticking, and call `save` before `end`, and before the loop pauses or the script exits.
         """
         self._check_process("save_if_due")
-        if self._keeper.claim_frame(self._saves):
+        is_due = self._keeper.claim_frame(self._saves)
+        self._on_frame(is_due=is_due)
+        if is_due:
             self.save(world)
         else:
             self._on_saved()
@@ -245,6 +257,9 @@ class ServerHost(ABC):
 
     @abstractmethod
     def _on_saved(self) -> None: ...
+
+    @abstractmethod
+    def _on_frame(self, *, is_due: bool) -> None: ...
 
     @abstractmethod
     def _on_ended(self, end: messages.End, reply: Reply[None]) -> None: ...
@@ -280,6 +295,7 @@ class _DebuggingHost(ServerHost):
         show_clock(keeper.codec.clocked, self._room_time)
 
     def player_at(self, address: tuple[Any, ...]) -> Player:
+        _check_peer_address(address)
         self._check_process("player_at")
         with self._keeper.lock:
             if address[:2] not in self._by_address:
@@ -298,6 +314,9 @@ class _DebuggingHost(ServerHost):
     def _on_saved(self) -> None:
         if save := self._saves.take(time.monotonic()):
             self._saves.confirm(save.number)
+
+    def _on_frame(self, *, is_due: bool) -> None:
+        pass
 
     def _give_up(self, problem: str, error: BaseException) -> None:
         log.error("%s, which would end the server in a game: %s", problem, error)
@@ -344,8 +363,7 @@ class _ChildHost(ServerHost):
         self._start_thread("mistakes", self._report_mistakes)
 
     def player_at(self, address: tuple[Any, ...]) -> Player:
-        if not isinstance(address, tuple | list) or len(address) < 2:
-            raise UsageError(f"address must be a peer's IP address and port, as a tuple, got {address!r:.80}")
+        _check_peer_address(address)
         self._check_process("player_at")
         is_local = address[0] in (LOOPBACK, f"::ffff:{LOOPBACK}") and str(address[1]).isdecimal()
         port = int(address[1]) if is_local else 0  # REMOTE_PORT is a string in most WSGI servers
@@ -373,6 +391,9 @@ class _ChildHost(ServerHost):
 
     def _on_saved(self) -> None:
         self._crashes.record_save()
+
+    def _on_frame(self, *, is_due: bool) -> None:
+        self._crashes.record_frame(is_due=is_due)
 
     def _on_ended(self, end: messages.End, reply: Reply[None]) -> None:
         self._flush()
@@ -443,6 +464,7 @@ class _ChildHost(ServerHost):
                 self._flush()
             elif delay_s == math.inf and not is_notified:
                 self._saves.watch_loop(LOOP_POLL_S)
+            self._crashes.check_loop()
 
     def _wait_for_frame(self) -> None:
         """Let a game loop save what it has skipped, so that a handover loses none of it."""

@@ -9,6 +9,9 @@ end the server, so only these do so at once:
 
 Any other thread or task is reported to the player's process, which sees the traffic, and so can judge whether it
 was a game loop; see `player/loops.py`.
+
+A framework that schedules a game loop, as Twisted and gevent do, catches the loop's exception. That is reported
+too, if the exception has left the game's code, and the calls of `save_if_due` have then stopped.
 """
 
 import sys
@@ -19,20 +22,23 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
+from functools import cache, partial
 from inspect import CO_COROUTINE
 from sys import monitoring
-from types import CodeType, TracebackType
+from types import CodeType, FrameType, TracebackType
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary, WeakSet
 
 from failover.hosting.server.messages import ThreadCrashed
 from failover.hosting.server.reports import crash_message
+from failover.util.standard_library import is_standard
+from failover.worlds.catalog.libraries import is_installed
 
 if TYPE_CHECKING:
     import asyncio
 
 RETRIEVAL_S = 0.2
+LOOP_STOPPED_S = 1.0
 SAVES_KEPT = 250
 """This covers a second of the fastest loops."""
 
@@ -68,6 +74,10 @@ class CrashWatch:
         self._on_thread_crashed = on_thread_crashed
         self._activities: WeakKeyDictionary[threading.Thread | asyncio.Task[Any], _Activity] = WeakKeyDictionary()
         self._early_threads: WeakSet[threading.Thread] | None = None
+        self._loop: CodeType | None = None
+        """The function that a framework has called, and that has led to the latest save of a game loop."""
+        self._loop_error: tuple[Exception, float] | None = None
+        """What has ended that function, and when, unless a frame has followed or another check covers it."""
         self._main_hook = sys.excepthook
         self._thread_hook = threading.excepthook
         self._unraisable_hook = sys.unraisablehook
@@ -86,6 +96,19 @@ class CrashWatch:
         self._activity_of(threading.current_thread()).saved_at.append(now)
         if task := _current_task():
             self._activity_of(task).saved_at.append(now)
+
+    def record_frame(self, *, is_due: bool) -> None:
+        """Record a call of `save_if_due`."""
+        self._loop_error = None
+        if is_due:
+            self._loop = _find_entry_point(sys._getframe())
+
+    def check_loop(self) -> None:
+        """Report a game loop whose exception a framework has caught. Any thread may call this regularly."""
+        if (failure := self._loop_error) and time.monotonic() - failure[1] >= LOOP_STOPPED_S:
+            self._loop_error = None
+            traceback.print_exception(failure[0])
+            self._report(failure[0], _Activity(is_early=False))  # the framework may call it again, so only offer
 
     def record_player_lookup(self) -> None:
         """Record that the calling thread or task serves a player."""
@@ -125,6 +148,8 @@ class CrashWatch:
         self._check_thread(failure.exc_value if is_from_thread else None, partial(self._unraisable_hook, failure))
 
     def _check_thread(self, error: BaseException | None, print_traceback: Callable[[], object]) -> None:
+        if self._loop_error and self._loop_error[0] is error:
+            self._loop_error = None
         thread = threading.current_thread()
         activity = self._activity_of(thread)
         is_early = self._early_threads is None or thread in self._early_threads
@@ -141,6 +166,8 @@ class CrashWatch:
             if not activity.is_watched:
                 activity.is_watched = True
                 task.add_done_callback(self._on_task_done)
+        elif code is self._loop and not code.co_flags & CO_COROUTINE and isinstance(error, Exception):
+            self._loop_error = error, time.monotonic()
 
     def _on_task_done(self, task: asyncio.Task[Any]) -> None:
         if _has_unretrieved_error(task):
@@ -159,6 +186,24 @@ class CrashWatch:
         now = time.monotonic()
         ages_s = [now - each for each in activity.saved_at]
         self._on_thread_crashed(ThreadCrashed(crash_message(error).problem, ages_s, activity.has_player))
+
+
+def _find_entry_point(frame: FrameType | None) -> CodeType | None:
+    """Return the outermost of the game's functions that the stack reaches before any framework's."""
+    entry_point = None
+    while frame is not None:
+        if _is_game_module(frame.f_globals.get("__name__", "")):
+            entry_point = frame.f_code
+        elif entry_point is not None:
+            break
+        frame = frame.f_back
+    return entry_point
+
+
+@cache
+def _is_game_module(name: str) -> bool:
+    package = name.partition(".")[0]
+    return package == "__main__" or not (package == "failover" or is_standard(package) or is_installed(package))
 
 
 def _has_unretrieved_error(task: asyncio.Task[Any]) -> bool:

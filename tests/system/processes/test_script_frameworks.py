@@ -19,6 +19,7 @@ from tests.system.processes.support.framework_clients import (
     over_socketio,
     over_websocket,
 )
+from tests.system.support.inline_script import ATTACH, write_script
 from tests.system.support.script_game import ScriptGame, wait_until_gone, wait_until_safe
 
 SERVERS = Path(__file__).with_name("programs") / "frameworks"
@@ -125,6 +126,41 @@ def test_every_count_continues_after_the_host_is_killed(start_players, framework
         assert client.counts == list(range(1, len(client.counts) + 1))
         assert WARNING_MARK not in client.player.output
         assert "server has stopped" not in client.player.output
+
+
+LOOPS = {
+    "twisted": """
+        from twisted.internet import protocol, reactor, task
+
+        reactor.listenTCP(host.address[1], protocol.Factory.forProtocol(protocol.Protocol), interface="127.0.0.1")
+        task.LoopingCall(tick).start(0.05)
+        reactor.run()
+    """,
+    "gevent": """
+        import gevent.server
+
+        def loop():
+            while True:
+                tick()
+                gevent.sleep(0.05)
+
+        gevent.spawn(loop)
+        gevent.server.StreamServer(host.address, print).serve_forever()
+    """,
+}
+
+
+@pytest.mark.parametrize("framework", long_except(["twisted"], LOOPS))
+def test_the_players_can_restart_a_loop_whose_error_a_framework_has_caught(require, tmp_path, framework):
+    require(find_spec(framework), "needs the `frameworks` extra")
+    tick = """
+        frames = list(range(10))
+
+        def tick():
+            host.save_if_due([frames.pop()])
+    """
+    with ScriptGame(bind="127.0.0.1", server=write_script(tmp_path, ATTACH, tick, LOOPS[framework])) as game:
+        game.start("Ada").expect("prompt: A part of the server on Ada's computer has crashed")
 
 
 @pytest.mark.parametrize("name", long_except(["flask_debug"], MISTAKES))

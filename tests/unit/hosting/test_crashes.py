@@ -3,6 +3,7 @@
 import asyncio
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import pytest
@@ -75,3 +76,28 @@ def test_a_thread_that_crashes_is_reported(watch, reported, kind, expected):
     thread.start()
     thread.join()
     assert reported == expected
+
+
+@pytest.mark.parametrize("handler", ["the framework", "the framework, which repeats it", "the game", "a thread"])
+def test_a_loop_is_reported_once_its_error_has_left_the_game_and_stopped_it(watch, reported, monkeypatch, handler):
+    def step():
+        watch.record_frame(is_due=True)
+        raise ValueError
+
+    def loop():
+        with suppress(ValueError if handler == "the game" else ()):
+            step()
+
+    monkeypatch.setattr(crashes, "LOOP_STOPPED_S", 0)
+    if handler == "a thread":
+        thread = threading.Thread(target=loop)
+        thread.start()
+        thread.join()
+    else:
+        with ThreadPoolExecutor() as framework:
+            framework.submit(loop)
+    if "repeats" in handler:
+        watch.record_frame(is_due=False)
+    watch.check_loop()
+    watch.check_loop()
+    assert reported == [(0, False)] * (handler in ("the framework", "a thread"))

@@ -2,6 +2,7 @@
 
 import os
 import re
+import subprocess
 import sys
 
 import pytest
@@ -133,6 +134,12 @@ def test_a_server_that_listens_elsewhere_is_told_where(start, is_in_child, cause
     start(ATTACH, script).expect(
         f"prompt: .* did not listen on host.address within 10 seconds; it listens {cause}"
     )
+
+
+def test_a_script_that_runs_by_itself_takes_no_placeholder_for_a_player(tmp_path):
+    script = write_script(tmp_path, ATTACH, 'host.player_at(("127.0.0.1", "0"))')
+    result = subprocess.run([sys.executable, script], capture_output=True, text=True, check=False)
+    assert "PermissionError: 127.0.0.1:0 is a framework's placeholder" in result.stderr
 
 
 def test_player_at_explains_that_a_connection_has_closed_long_ago(start):
