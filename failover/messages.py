@@ -448,10 +448,12 @@ class DiskFailing:
 
 @immutable
 class SlowCall:
-    """Sent to all members four times a second while a call of a room's rules blocks its host, to explain that."""
+    """Sent to all members four times a second while a game's code blocks a room's host, to explain that."""
 
     limit_s: Annotated[int, Range(0, 86_400)]
-    """The duration at which the host cancels the call, or 0 if the call has ended."""
+    """The host's `Settings.serve_hang_s`, or 0 if the call has ended."""
+    is_cancelable: bool = True
+    """Whether the host cancels the call at that limit. Otherwise, it stops sending heartbeats."""
 
 
 @immutable

@@ -308,6 +308,15 @@ class HostInternals:
             if member == self._context.me or self._engine.is_connected(member):
                 self._context.loop.send(member, message)
 
+    @contextmanager
+    def reporting_blocks(self, on_blocked: Callable[[], None]) -> Iterator[None]:
+        """Explain any other long block of the event loop; see `Engine.on_blocked`."""
+        self._engine.on_blocked = on_blocked
+        try:
+            yield
+        finally:
+            self._engine.on_blocked = None
+
     def advance_time(self, time: float) -> None:
         """Set `Host.time` forward to a reading of an earlier host that the log lacks."""
         self._session.advance_time(math.ceil(time * 1_000_000), self._context.loop.clock())

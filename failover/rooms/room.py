@@ -67,7 +67,7 @@ class Room[View, Lobby = Any, Live = Any]:
         """The library's events that are waiting for the frame to advance."""
         self._listeners: tuple[Callable[[Sequence[RoomEvent]], object], ...] = ()
         self._polling_thread: int | None = None
-        self._interruption = link.connectivity.status
+        self._interruption = link.connectivity.shown_status
         self._refresh()
 
     # --- reading ---
@@ -286,7 +286,7 @@ class Room[View, Lobby = Any, Live = Any]:
         if self.is_closed:
             closed = self._link.notifier.closed_from_outside
             return None if closed is None else Prompt(str(closed), (), seconds_left=None, is_urgent=True)
-        status = self._interruption if self._link.notifier.polls else self._link.connectivity.status
+        status = self._interruption if self._link.notifier.polls else self._link.connectivity.shown_status
         return self._prompt_for(status)
 
     @property
@@ -564,7 +564,7 @@ class Room[View, Lobby = Any, Live = Any]:
         self._link.notifier.screen = screen and (lambda events: screen(events, self._latest_prompt()))
 
     def _latest_prompt(self) -> Prompt[Reply[None]] | None:
-        return self.prompt if self.is_closed else self._prompt_for(self._link.connectivity.status)
+        return self.prompt if self.is_closed else self._prompt_for(self._link.connectivity.shown_status)
 
     def _prompt_for(self, status: Interruption) -> Prompt[Reply[None]] | None:
         prompt = status.prompt(self._choose)
@@ -592,7 +592,7 @@ class Room[View, Lobby = Any, Live = Any]:
         another move starts. If a slow one is running, a poll defers, but a reply must still show its own move.
         """
         with self._lock:
-            self._interruption = self._link.connectivity.status
+            self._interruption = self._link.connectivity.shown_status
             publisher = self._link.publisher
             if not is_paced:
                 latest = publisher.latest

@@ -142,6 +142,8 @@ class Engine:
         self._stepped_at = clock()
         self._busy_since: float | None = None
         self.alive_at = -math.inf
+        self.on_blocked: Callable[[], None] | None = None
+        """If this is set, the heartbeat thread calls it when a block gets long, and tells the other members."""
         """When the blocked main loop's thread last showed that it is not hung. Only that thread writes this."""
 
     # --- access for other code ---

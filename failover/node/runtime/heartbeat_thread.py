@@ -4,6 +4,7 @@ The main loop shares its thread with the game. Without the heartbeat thread, a g
 a level would miss its heartbeats and lose the host role.
 """
 
+import math
 import sys
 import sysconfig
 import threading
@@ -16,6 +17,8 @@ from pathlib import Path
 import trio
 
 from failover.logs import player_logger
+from failover.messages import SlowCall
+from failover.net.peers import Peers
 from failover.node.runtime.main_loop import MainLoop
 from failover.util.process_timing import hide_from_debuggers, switch_threads_quickly
 
@@ -29,6 +32,9 @@ grows by at most five polling intervals.
 """
 POLL_INTERVAL_MAX_S = 0.025
 PING_INTERVAL_S = 1.0
+LONG_BLOCK_S = 3.5
+"""A call of a room's rules reports itself somewhat earlier, which sets `Engine.alive_at`."""
+REPORT_INTERVAL_S = 0.25
 PACKAGE = str(Path(__file__).parents[2])
 
 
@@ -61,6 +67,10 @@ class HeartbeatThread:
         self._token = trio.lowlevel.current_trio_token()
         self._loop_thread = threading.get_ident()
         self._pinged_at, self._is_ping_answered, self._has_warned = loop.clock(), True, False
+        self._checked_at = loop.clock()
+        self._blocked_s = 0.0
+        """How long the latest ping has waited. It is counted in steps, which excludes a freeze."""
+        self._has_reported = False
         self._running = threading.Lock()
         """Held until `stop`. A timed wait on a lock runs no Python code, unlike one on a `threading.Event`."""
         self._running.acquire()
@@ -79,6 +89,7 @@ class HeartbeatThread:
             has_stepped = False
             while not self._running.acquire(timeout=0.0 if has_stepped else self._interval_s):
                 self._warn_if_hung()
+                self._report_long_block()
                 if has_stepped := self._loop.engine.step_if_blocked(self._interval_s, self._blocked_max_s):
                     self._call_in_loop(self._loop.wake)
         except Exception as error:
@@ -96,6 +107,7 @@ class HeartbeatThread:
         waited_s = self._loop.clock() - self._pinged_at
         if self._is_ping_answered and waited_s >= PING_INTERVAL_S:
             self._pinged_at, self._is_ping_answered, self._has_warned = self._loop.clock(), False, False
+            self._blocked_s = 0.0
             self._call_in_loop(self._answer_ping)
         elif not self._is_ping_answered and waited_s > self._blocked_max_s and not self._has_warned:
             if self._loop.clock() - self._loop.engine.alive_at <= self._blocked_max_s:
@@ -107,6 +119,30 @@ class HeartbeatThread:
                 self._blocked_max_s,
                 _current_line(self._loop_thread),
             )
+
+    def _report_long_block(self) -> None:
+        """Explain the pause to the players; see `Engine.on_blocked`."""
+        engine = self._loop.engine
+        on_blocked = engine.on_blocked
+        now = self._loop.clock()
+        if now - self._checked_at < REPORT_INTERVAL_S:
+            return
+        self._checked_at = now
+        self._blocked_s = 0.0 if self._is_ping_answered else self._blocked_s + REPORT_INTERVAL_S
+        if self._blocked_s < LONG_BLOCK_S:
+            if self._has_reported:
+                self._has_reported = False
+                engine.with_peers(partial(self._send_to_all, SlowCall(0)))
+        elif on_blocked is not None and now - engine.alive_at > PING_INTERVAL_S and not self._has_warned:
+            if not self._has_reported:
+                self._has_reported = True
+                on_blocked()
+            report = SlowCall(math.ceil(self._blocked_max_s), is_cancelable=False)
+            engine.with_peers(partial(self._send_to_all, report))
+
+    def _send_to_all(self, message: SlowCall, peers: Peers, now: float) -> None:
+        for member in filter(peers.is_connected, sorted(self._loop.engine.view.members)):
+            peers.send(member, message, now, is_one_way=True)
 
     def _answer_ping(self) -> None:
         self._is_ping_answered = True

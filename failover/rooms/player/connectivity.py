@@ -12,6 +12,7 @@ from failover import Choice, Generation, GenerationMet, Interruption, Member, Ou
 from failover.node.member_internals import MemberInternals
 from failover.node.recovery.forks.game_search import GameSearch, search_of
 from failover.node.recovery.interruption import ONLY_COPY, OTHER_ENDED, describe_split_end
+from failover.node.recovery.pauses.outage_watch import SLOW_CALL
 from failover.rooms.events import HostMigrated, MoveRejected, OutOfSync, Paused, Resumed, Split, SplitEnded
 from failover.rooms.game import InvalidMove
 from failover.rooms.player.crash_warning import CrashWarning
@@ -39,6 +40,7 @@ SEND_TICKET = (
 """The advice for a player whose router forwards a port. The others' tickets may be of no use."""
 RELAY_DOWN = "The game's relay is not responding. Check your internet connection, or wait for the relay."
 REJOINING = "this computer is joining the other game. If that stalls, check the network on both sides"
+BLOCKED = SLOW_CALL.format("this computer")
 STALE_CHOICE = "The situation has changed, so that choice had no effect."
 CANNOT_CONTINUE = "You cannot continue alone now."
 STILL_CONNECTED = "You cannot continue alone, because other players are still connected or have only just left."
@@ -66,6 +68,8 @@ class Connectivity:
         """The event that describes the current pause."""
         self._is_host_busy = False
         """Whether a slow call of the rules is the cause of that pause, so that the host is still known."""
+        self._is_blocked = False
+        """Whether the game's code is blocking the event loop. Another thread sets it, and the loop resets it."""
         self.status = Interruption()
         self.ending = ""
         """`RoomState.ending`, even before a reopened room has a host. A pause is not announced after that."""
@@ -94,6 +98,11 @@ class Connectivity:
         return None if is_lost or self._notifier.is_closed else self._latest_host
 
     @property
+    def shown_status(self) -> Interruption:
+        """Like `status`, with the pause that a blocked event loop cannot record."""
+        return replace(self.status, outage=Outage(problem=BLOCKED)) if self._is_blocked else self.status
+
+    @property
     def split(self) -> tuple[GenerationMet, ...]:
         """The players who have their own copy of the game. Those whose copy is running come first."""
         return self.status.split
@@ -106,6 +115,18 @@ class Connectivity:
     def is_rejoining(self) -> bool:
         """Whether the player has chosen to give up this copy, and the member has yet to be reopened."""
         return self._has_chosen_rejoin
+
+    def on_blocked(self) -> None:
+        """Show a pause until the event loop runs again. The heartbeat thread calls this."""
+        if self.paused is None and not self.ending:
+            self._is_blocked = True
+            self._notifier.queue(Paused((), problem=BLOCKED))
+            self._notifier.wake_reader()
+            self._notifier.run_soon(self._on_unblocked)
+
+    def _on_unblocked(self) -> None:
+        self._is_blocked = False
+        self._notifier.notify(self.paused or Resumed())
 
     def set_ending(self, ending: str) -> None:
         if ending != self.ending:
@@ -140,7 +161,7 @@ class Connectivity:
         self._status_changed = self._internals.status_changed
         failure = self._search.rejoin_failure
         if failure is not None and (self._has_chosen_rejoin or failure.refusal):
-            reason = f"The other game did not admit you, so you are still in this one. {failure.refusal}"
+            reason = f"You could not join the other game, so you are still in this one. {failure.refusal}"
             self._notifier.announce(MoveRejected("rejoin", reason.strip()))
         self._has_chosen_rejoin = False
         self._is_out_of_sync = False

@@ -104,7 +104,7 @@ async def _serve_room(options: RoomOptions, link: Link, path: Path, host: Host[R
     if options.schema.is_streamed:
         tasks.append(sender.run)
     tasks.append(partial(options.extension.serve, link, host, proposer))
-    with closing(rules):
+    with closing(rules), internals.reporting_blocks(link.connectivity.on_blocked):
         await serve(
             options.schema,
             host,

@@ -49,7 +49,8 @@ RELAY_SILENT_S = 3.0
 UNEXPLAINED = "moves are not being confirmed. Check each computer's disk and network"
 UNREACHABLE = "waiting for {} to reconnect"
 SLOW_LINK = "{} is still receiving the game over a slow connection"
-SLOW_CALL = "{} is still computing the game's next step. That step is canceled if it takes more than {} s"
+SLOW_CALL = "{} is still computing the game's next step"
+CANCELED_LATER = ". That step is canceled if it takes more than {} s"
 
 ListNetworks = Callable[[bool], Awaitable[Networks | None]]
 """Returns this computer's networks, or None on failure. The argument is whether to bypass any cache."""
@@ -152,9 +153,10 @@ class OutageWatch:
         if not self._stalls.is_stalled:
             return Outage(missing, self.is_offline)
         if slow_call := self._stalls.slow_call:
-            host, limit_s = slow_call
+            host, report = slow_call
             computer = "this computer" if host == self._context.me else f"{self._name_of(host)}'s computer"
-            return Outage((), self.is_offline, problem=SLOW_CALL.format(computer, limit_s))
+            limit = CANCELED_LATER.format(report.limit_s) if report.is_cancelable else ""
+            return Outage((), self.is_offline, problem=SLOW_CALL.format(computer) + limit)
         if self._stalls.is_disk_failing:
             return Outage((), self.is_offline, problem=describe_disks(()))
         failing = tuple(map(self._name_of, self._stalls.failing_voters))

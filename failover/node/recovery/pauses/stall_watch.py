@@ -85,7 +85,7 @@ class StallWatch:
         self._applied = _Progress()
         self._hostless_s = 0.0
         self._reported_at: dict[MemberId, float] = {}
-        self._slow_call: tuple[MemberId, int] | None = None
+        self._slow_call: tuple[MemberId, SlowCall] | None = None
         self._slow_call_at = 0.0
         self._deliveries: dict[MemberId, Delivery] = {}
         self._last_index = LogIndex(0)
@@ -113,8 +113,8 @@ class StallWatch:
         return sorted(self._recent(self._received_at))
 
     @property
-    def slow_call(self) -> tuple[MemberId, int] | None:
-        """The leader or this member, and its `SlowCall.limit_s`, while a call of the rules is blocking it."""
+    def slow_call(self) -> tuple[MemberId, SlowCall] | None:
+        """The leader or this member, and its report, while the game's code is blocking it."""
         if self._slow_call is None or self._context.loop.clock() - self._slow_call_at >= REPORT_EXPIRY_S:
             return None
         sender, _ = self._slow_call
@@ -137,7 +137,7 @@ class StallWatch:
     def on_slow_call(self, sender: MemberId, message: SlowCall) -> None:
         """Handle a `SlowCall` message, unless it comes from a former host."""
         if sender in (self._context.me, self._engine.view.leader):
-            self._slow_call = (sender, message.limit_s) if message.limit_s else None
+            self._slow_call = (sender, message) if message.limit_s else None
             self._slow_call_at = self._context.loop.clock()
 
     def poll(self, step_s: float) -> None:

@@ -7,10 +7,12 @@ from contextlib import ExitStack
 import pytest
 
 from failover import Settings
-from failover.rooms import Game, InvalidMove, create_room, join_room, move, stored
+from failover.rooms import Game, InvalidMove, Paused, Resumed, create_room, join_room, move, stored
 from tests.support.waiting import DEADLINE_S, wait_for
 
 may_end = threading.Event()
+may_block = threading.Event()
+may_continue = threading.Event()
 
 
 class Board:
@@ -57,6 +59,38 @@ def test_a_blocked_move_is_shown_and_canceled_without_loss(rooms_folder, relaxed
             wait_for(lambda room=room: room._latest_prompt() is None, "the end of the pause")
     assert "may_end.wait()" in caplog.text
     assert "cannot host" not in caplog.text
+
+
+class Waiting(Game[dict]):
+    id = "org.example.waiting"
+
+    def setup(self, ctx):
+        return {}
+
+    async def run_on_host(self, host):
+        while not may_block.is_set():
+            await host.sleep(0.05)
+        may_continue.wait()
+
+
+def test_any_other_code_that_blocks_the_host_is_shown_too(rooms_folder, relaxed_timing):
+    may_block.clear()
+    may_continue.clear()
+    with ExitStack() as stack:
+        ada = stack.enter_context(create_room(Waiting, name="Ada", bind="127.0.0.1"))
+        ben = stack.enter_context(join_room(Waiting, ada.ticket, name="Ben", bind="127.0.0.1"))
+        stack.callback(may_continue.set)
+        ada.start().result(DEADLINE_S)
+        wait_for(lambda: (ben.poll(), ben.phase)[1] == "playing", "the match")
+        may_block.set()
+        for room, computer in ((ada, "this computer"), (ben, "Ada's computer")):
+            wait_for(lambda room=room: any(isinstance(each, Paused) for each in room.poll()), "the pause")
+            assert f"{computer} is still computing" in room.prompt.text
+            assert "canceled" not in room.prompt.text
+        may_continue.set()
+        for room in (ada, ben):
+            wait_for(lambda room=room: Resumed() in room.poll(), "the end of the pause")
+            assert room.prompt is None
 
 
 class Bank(Game[dict]):
