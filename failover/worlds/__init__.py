@@ -111,7 +111,7 @@ from failover.util.lazy_imports import defer_imports as _defer_imports
 if not _defer_imports(globals()):
     from failover.worlds.annotated_codec import SharingWarnings
     from failover.worlds.catalog.catalog import is_entry
-    from failover.worlds.catalog.libraries import PACKED_DISTRIBUTIONS, describe_packed
+    from failover.worlds.catalog.libraries import PACKED_DISTRIBUTIONS, describe_packed, is_installed
     from failover.worlds.catalog.type_codecs import value_codec
     from failover.worlds.checks.observers import new_observer
     from failover.worlds.codec import WorldCodec
@@ -148,6 +148,7 @@ __all__ = [
     "WorldCodec",
     "describe_packed",
     "is_entry",
+    "is_installed",
     "new_codec",
     "new_observer",
     "new_working_copy",

@@ -32,7 +32,7 @@ from weakref import WeakKeyDictionary, WeakSet
 from failover.hosting.server.messages import ThreadCrashed
 from failover.hosting.server.reports import crash_message
 from failover.util.standard_library import is_standard
-from failover.worlds.catalog.libraries import is_installed
+from failover.worlds import is_installed
 
 if TYPE_CHECKING:
     import asyncio
