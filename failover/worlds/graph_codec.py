@@ -47,6 +47,11 @@ TRIAL_TIME_SHARE = 0.25
 _EXACT_CODECS = {"", "list", "dict", "tuple", "namedtuple", "OrderedDict", "defaultdict", "deque", "numpy.ndarray"}
 """Loading cannot reorder or alter the items of these."""
 
+INVALID_TEXT = (
+    "a string in the world has an unpaired surrogate, as when JavaScript cuts an emoji in half; "
+    "the next host gets U+FFFD in its place"
+)
+
 
 class GraphCodec(WorldCodec):
     """Connects the catalog, the writer and the reader.
@@ -73,6 +78,8 @@ class GraphCodec(WorldCodec):
         self.constants = Constants(self.catalog)
         self.notices = Notices(is_test=is_test)
         self._warn_of_unknown_tables()
+        if model.is_live:  # a server cannot undo the move, so a refusal would let one player's text stop the game
+            self.catalog.on_invalid_text = partial(self.notices.warn, INVALID_TEXT)
         self.clocked = self.catalog.clocked
         for module in self.clocked:
             install_clock(module, self.notices)

@@ -214,6 +214,8 @@ class Survey:
         if type(value) is int and is_too_large(value):
             self._report(place, f"has more than {INTEGER_BITS_MAX:,} bits; store it as bytes")
         elif type(value) is str and not value.isascii() and value not in self._valid_strings:
+            if self._catalog.on_invalid_text:
+                return
             try:
                 _TEXT.dump(value)
                 self._valid_strings.add(value)

@@ -89,7 +89,14 @@ def write(
     numbers = _number_shared(links, previous.numbers) if len(links) > len(seen) else {}
     link_numbers = list(map(numbers.get, links, repeat(0))) if numbers else [0] * len(links)
     tables = Tables(writer.codes.table(), link_numbers, values, has_variables)
-    data = encode_tables(tables)
+    try:
+        data = encode_tables(tables)
+    except UnicodeEncodeError:
+        if catalog.on_invalid_text is None:
+            raise
+        values[:] = [_well_formed(each) if type(each) is str else each for each in values]
+        data = encode_tables(tables)
+        catalog.on_invalid_text()
     if writer.error is not None:
         raise writer.error
     delicate = writer.delicate
@@ -98,6 +105,11 @@ def write(
             key: catalog.kinds[type(seen[key])].items(seen[key]) for key in writer.immutable.keys() - delicate
         }
     return Written(data, Numbering(dict(writer.codes), numbers), delicate, writer.examples, seen)
+
+
+def _well_formed(text: str) -> str:
+    """Replace each unpaired surrogate with U+FFFD."""
+    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
 
 
 def _append_rows(

@@ -264,3 +264,16 @@ def test_a_random_global_that_only_starts_the_state_is_not(monkeypatch, caplog):
         server.state = model.WORLD
         server.play(model.play)
     assert caplog.messages == []
+
+
+@pytest.mark.parametrize("is_static", [False, True])
+def test_a_server_saves_half_of_an_emoji_as_a_replacement_character(monkeypatch, caplog, is_static):
+    model = module_of(monkeypatch, "class Chat: pass")
+    server = OwnServer(model, *[static(model.Chat, "lines")] * is_static)
+    chat = model.Chat()
+    chat.lines = {"\udc00": "gg \U0001f600\ud83d"}
+    server.play(lambda world: world.append(chat))
+    server.play(lambda world: world.append(2**70))
+    [loaded, number] = server.live.restore(server.data)
+    assert (loaded.lines, number) == ({"\ufffd": "gg \U0001f600\ufffd"}, 2**70)
+    assert ["unpaired surrogate" in each for each in caplog.messages] == [True]
