@@ -13,7 +13,8 @@ you can draw screens of your own. Each module imports only those listed above it
     screen_launcher.py  adds the switch for port mapping and that check to the launcher
     transcript.py       which lines a terminal prints
     shared_input.py     reads the standard input only while no child process needs it
-    console.py          prints those lines, and reads the keyboard and its commands
+    keyboard.py         reads the typed lines in a thread, and shares them with `input`
+    console.py          prints the transcript, and runs the commands
     terminal.py         the front end for a terminal
     theme.py            colors and fonts
     layout.py           arranges boxes, text and buttons on cards

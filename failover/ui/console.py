@@ -1,30 +1,21 @@
-"""The output, the keyboard and the commands that `terminal.py` and `launch_terminal.py` share."""
+"""The output and the commands that `terminal.py` and `launch_terminal.py` share."""
 
 import difflib
-import io
 import logging
-import queue
-import sys
 import threading
 import time
-from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from functools import partial
-from typing import Any, TextIO
+from typing import Any
 
 from failover import Prompt
 from failover.hosting import Hosting
 from failover.logs import lacks_notice
-from failover.rooms import Reply, Room, is_tryout
+from failover.rooms import Reply, Room
+from failover.ui.keyboard import POLL_S, keyboard, write
 from failover.ui.launcher import room_of
 from failover.ui.overlay_model import LobbyMode, OverlayModel, OverlayState, PlayerRow
-from failover.ui.shared_input import SharedInput
 from failover.ui.transcript import HINTS, HOLD_S, Transcript, describe_prompt
-
-POLL_S = 0.05
-INTERRUPTED_READ_S = 0.3
-"""Windows takes up to 0.1 s to end a read after Ctrl+C."""
 
 
 class Console:
@@ -49,7 +40,7 @@ class Console:
         self._print_changes()
         game.add_listener(self._print_changes)
         room_of(game)._divert_printing(partial(_call_later, 0, self._print_unread))
-        keyboard.send_lines_to(self._on_line)
+        keyboard.send_lines_to(self._on_line, lambda: not game.is_closed)
 
     def take_lines(self) -> list[str]:
         """Return the lines for the game. Once the input has ended and none is left, close the game."""
@@ -180,124 +171,3 @@ def _details(row: PlayerRow) -> list[str]:
     if row.fitness is not None:
         details.append(f"fitness {row.fitness}")
     return details
-
-
-def write(text: str, end: str = "\n") -> None:
-    """Print a string, even if the terminal's encoding lacks some of its characters."""
-    encoding = getattr(sys.stdout, "encoding", None) or "utf-8"
-    print((text + end).encode(encoding, "replace").decode(encoding), end="", flush=True)  # noqa: T201
-
-
-def is_in_idle() -> bool:
-    """Return whether the program runs in IDLE, which holds back all output while any thread reads its input."""
-    return type(sys.stdin).__module__.startswith("idlelib")
-
-
-class _DebuggerInput:
-    """Replaces `sys.stdin` under `failover try`, so that a debugger gets each line for which it is waiting."""
-
-    def __init__(self, stream: TextIO) -> None:
-        self.stream = stream
-        self.readers: deque[queue.SimpleQueue[str]] = deque()
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self.stream, name)
-
-    def readline(self, size: int = -1) -> str:
-        if "bdb" not in sys.modules:  # the game must behave as it does in a terminal
-            return self.stream.readline(size)
-        answer: queue.SimpleQueue[str] = queue.SimpleQueue()
-        self.readers.append(answer)
-        return answer.get()
-
-
-class Keyboard:
-    """Reads the standard input. A read cannot be canceled, so one thread serves every overlay of the process."""
-
-    def __init__(self) -> None:
-        self.shared: SharedInput | None = None
-        """Replaces `sys.stdin` if a child process will read it too."""
-        self._receiver: Callable[[str | None], None] | None = None
-        self._thread: threading.Thread
-        self._has_ended = False
-        self._debugger: _DebuggerInput | None = None
-        self._idle_receiver: Callable[[str | None], None] | None = None
-        self._ask_at: float | None = None
-
-    def ask(self, question: str) -> str:
-        """Print a question, and wait for the answer. Raise EOFError at the end of the input."""
-        if self._receiver is None:
-            write(question, end="")
-            is_typed = sys.stdin is not None and sys.stdin.isatty()  # a terminal returns one line at a time
-            line = self._read(None if is_typed else self.shared)
-        else:
-            answers: queue.SimpleQueue[str | None] = queue.SimpleQueue()
-            self.send_lines_to(answers.put)
-            write(question, end="")
-            while answers.empty():
-                time.sleep(POLL_S)  # on Windows, Ctrl+C cannot interrupt `get`
-            line = answers.get()
-        if line is None:
-            raise EOFError
-        return line
-
-    def send_lines_to(self, receiver: Callable[[str | None], None]) -> None:
-        """Pass each further line to `receiver`, and then None."""
-        if is_in_idle():
-            if self._idle_receiver is None:
-                write("IDLE takes commands only on request. To type them freely, run the game in a terminal.")
-            self._idle_receiver = receiver
-            return
-        is_started = self._receiver is not None
-        self._receiver = receiver
-        if self._has_ended:
-            receiver(None)
-        elif not is_started:
-            if is_tryout() and sys.stdin is not None and self.shared is None and self._debugger is None:
-                sys.stdin = self._debugger = _DebuggerInput(sys.stdin)
-            self._thread = threading.Thread(target=self._run, name="failover keyboard", daemon=True)
-            self._thread.start()
-
-    def ask_in_idle(self, prompt: Prompt[Any] | None, *, has_choices: bool) -> None:
-        """In IDLE, wait for a line if the player has to choose, and no countdown runs. Call this regularly.
-
-        Nothing is printed during the read, so the choices and the last command's effect must come first.
-        """
-        if self._idle_receiver is None or not has_choices or (prompt and prompt.seconds_left is not None):
-            self._ask_at = None
-        elif self._ask_at is None:
-            self._ask_at = time.monotonic() + 2 * HOLD_S
-        elif time.monotonic() >= self._ask_at:
-            self._ask_at = None
-            write("Type a command, or press Enter to see what has happened: ", end="")
-            self._idle_receiver(self._read(None))
-
-    def on_interrupt(self) -> None:
-        """Recover from Ctrl+C. On Windows, it also ends the thread's read, as if the input had ended."""
-        if self._receiver is not None:
-            self._thread.join(INTERRUPTED_READ_S)
-            if not self._thread.is_alive():
-                self._receiver = None
-                self._has_ended = False
-
-    def _run(self) -> None:
-        while not self._has_ended:
-            line = self._read(self.shared)
-            self._has_ended = line is None
-            assert self._receiver is not None
-            if self._debugger is not None and self._debugger.readers:
-                self._debugger.readers.popleft().put("" if line is None else f"{line}\n")
-            else:
-                self._receiver(line)
-
-    def _read(self, shared: SharedInput | None) -> str | None:
-        stream = sys.stdin if self._debugger is None else self._debugger.stream
-        if isinstance(stream, io.TextIOWrapper) and stream.errors != "replace":
-            with suppress(OSError):  # the program has already read from it
-                stream.reconfigure(errors="replace")
-        source = shared or stream
-        line = source.readline() if source else ""
-        return line.removeprefix("\ufeff").strip() if line else None
-
-
-keyboard = Keyboard()

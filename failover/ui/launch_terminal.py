@@ -12,7 +12,8 @@ from failover.hosting.client.runner import LaunchedClient, Permission, has_plain
 from failover.hosting.player.handle import ScriptHosting
 from failover.hosting.player.matches import Lobby
 from failover.rooms import is_tryout
-from failover.ui.console import Console, is_in_idle, keyboard, write
+from failover.ui.console import Console
+from failover.ui.keyboard import is_in_idle, keyboard, write
 from failover.ui.shared_input import SharedInput
 from failover.ui.terminal import start_screen
 

@@ -10,7 +10,8 @@ from typing import Any, overload
 from failover.hosting import Hosting
 from failover.rooms import GameTypes, Room, SavedRoom, is_tryout
 from failover.rooms.codes import is_ticket
-from failover.ui.console import POLL_S, Console, keyboard, write
+from failover.ui.console import Console
+from failover.ui.keyboard import POLL_S, keyboard, write
 from failover.ui.launcher import OpenGame
 from failover.ui.network_check import SWITCH
 from failover.ui.overlay_model import LobbyMode
@@ -186,7 +187,7 @@ def _ask_for_game(model: StartModel, launcher: ScreenLauncher) -> OpenGame | Non
 
 def _wait_for_server(model: StartModel) -> OpenGame | None:
     lines: queue.SimpleQueue[str | None] = queue.SimpleQueue()
-    keyboard.send_lines_to(lines.put)
+    keyboard.send_lines_to(lines.put, lambda: model.progress)
     transcript = Transcript()
     write("\n".join(transcript.follow_prompt(model.prompt, time.monotonic())))
     write(f"{'The game has ended. ' if model.has_ended else ''}Press Ctrl+C to go back.")

@@ -167,6 +167,7 @@ KNOW_THE_WORLD = {
         "hosting/player/child",
         "hosting/server/reports",
         "ui/console",
+        "ui/keyboard",
         "ui/launcher",
         "ui/launching",
         "ui/launch_window",

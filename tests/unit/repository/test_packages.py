@@ -38,7 +38,7 @@ ORDERS = {
     "failover.hosting.player": "child setup process loops matches server dialer waits phases readiness advice"
     " supervisor handle",
     "failover.ui": "launcher start_model overlay_model redaction network_check screen_launcher transcript"
-    " shared_input console terminal theme layout screen network_view start_view overlay_view pygame"
+    " shared_input keyboard console terminal theme layout screen network_view start_view overlay_view pygame"
     " pyglet_keyboard pyglet launch_terminal launch_window launching __init__",
     "failover.doctor": "checks report verdict __init__",
     "failover.testing": "checkers linearizability determinism checked simulation tryout __init__",

@@ -9,7 +9,8 @@ from unittest.mock import Mock
 import pytest
 
 from failover import ListedGame
-from failover.ui import console, terminal
+from failover.ui import terminal
+from failover.ui.keyboard import Keyboard
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 from tests.system.support.program import Program
@@ -123,8 +124,8 @@ def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeyp
         __module__ = "idlelib.run"
 
     monkeypatch.setattr(sys, "stdin", StdInputFile("Ada\n"))
-    keyboard = console.Keyboard()
-    keyboard.send_lines_to(pytest.fail)
+    keyboard = Keyboard()
+    keyboard.send_lines_to(pytest.fail, lambda: True)
     assert "run the game in a terminal" in capsys.readouterr().out
     assert keyboard.ask("Your name: ") == "Ada"
 
@@ -132,10 +133,56 @@ def test_idle_gets_no_reading_thread_because_that_would_block_all_output(monkeyp
 def test_ctrl_c_goes_back_although_windows_also_ends_the_read(monkeypatch):
     reads = iter(["", "1\n"])
     monkeypatch.setattr(sys, "stdin", Mock(readline=lambda: next(reads), isatty=lambda: False))
-    monkeypatch.setattr(console, "INTERRUPTED_READ_S", DEADLINE_S)
-    monkeypatch.setattr(terminal, "keyboard", console.Keyboard())
-    terminal.keyboard.send_lines_to(lambda line: None)
+    monkeypatch.setattr("failover.ui.keyboard.INTERRUPTED_READ_S", DEADLINE_S)
+    monkeypatch.setattr(terminal, "keyboard", Keyboard())
+    terminal.keyboard.send_lines_to(lambda line: None, lambda: True)
     monkeypatch.setattr(terminal.keyboard, "ask", Mock(return_value=""))
     model = Mock(saved=[], is_listed=False, listed=None, poll=Mock(side_effect=KeyboardInterrupt))
     assert terminal._ask_for_game(model, Mock(has_switch=False, has_check=False)) is None
-    assert console.Keyboard.ask(terminal.keyboard, "Enter a code: ") == "1"
+    assert Keyboard.ask(terminal.keyboard, "Enter a code: ") == "1"
+
+
+OWN_INPUT = """
+import sys
+from failover.rooms import Game, create_room, move
+from failover.ui.terminal import Overlay
+
+class Solo(Game[dict]):
+    id, min_players = "org.example.solo", 1
+
+    def setup(self, ctx):
+        return {}
+
+    @move
+    def resign(self, state, ctx):
+        quit()
+
+def play():
+    with create_room(Solo, name="Ada", bind="127.0.0.1") as room:
+        overlay = Overlay(room, lobby=False)
+        room.start().result()
+        print("playing", flush=True)
+        while not room.is_closed:
+            room.poll(0.05)
+            for line in overlay.lines():
+                eval(line)
+
+play()
+print("answer:", repr(input("Play again? ")), flush=True)
+print("answer:", repr(sys.stdin.readline()), flush=True)
+play()
+"""
+
+
+def test_the_program_can_read_the_input_after_the_game_and_quit_at_any_time():
+    with Program(sys.executable, "-c", OWN_INPUT) as ada:
+        ada.expect("playing")
+        ada.type("print('failed with', type(room.send(Solo.resign).exception()).__name__, flush=True)")
+        ada.expect("failed with InvalidMove")
+        ada.type("room.close()")
+        ada.expect("Play again")
+        ada.type(" yes", "please")
+        ada.expect("answer: ' yes'")
+        ada.expect(r"(?s)answer: 'please\\n'.*playing")
+        ada.type("quit(7)")
+        assert ada.wait(DEADLINE_S) == 7
