@@ -93,7 +93,7 @@ Several rounds are needed because NAT hole punching succeeds only after both sid
 SEARCH_INTERVAL_S = 30.0
 """The interval between searches for a direct path while the active one is relayed."""
 LAN_PROBE_S = SWITCH_BACK_DELAY_S
-"""The first interval between PINGs to the peer's LAN address while another direct path is active."""
+"""The first interval between PINGs to the peer's LAN address while another path is active."""
 LAN_PROBES_QUICK = 15
 """After this many of those PINGs, the interval becomes `SEARCH_INTERVAL_S`."""
 LAN_PROBES_UNPROVEN = 3
@@ -570,7 +570,10 @@ class Paths:
         return [address for address in candidates if _is_public_ipv4(address) and address not in working]
 
     def _search_later(self, now: float) -> None:
-        self.deadline = now + SEARCH_INTERVAL_S * (1 + self._context.jitter() / 4)
+        address = self.addresses.on_lan(self._context.addresses)
+        has_responded = address is not None and address in self.known and self.known[address].was_validated
+        interval_s = LAN_PROBE_S if has_responded and self._lan_probes < LAN_PROBES_QUICK else SEARCH_INTERVAL_S
+        self.deadline = now + interval_s * (1 + self._context.jitter() / 4)
         self._wake_at(self.deadline)
 
     def tick(self, now: float) -> None:
@@ -586,6 +589,7 @@ class Paths:
             self._probe_candidates(now)
             self._probe_rounds = [at for at in self._probe_rounds if at > now]
         elif not self.is_direct:
+            self._lan_probes += 1
             self.start_search(now)
         else:
             self._probe_lan(now)

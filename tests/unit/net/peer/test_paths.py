@@ -145,3 +145,18 @@ def test_a_better_path_takes_over_even_if_the_old_one_works():
     assert isinstance(active_path(alice, bob), RelayedAddress)
     talk(network, alice, bob, carol, seconds=40)
     assert active_path(alice, bob) == bob.address and active_path(bob, alice) == alice.address
+
+
+def test_a_lan_path_that_returns_after_the_search_is_found_before_the_players_are_warned():
+    network = HomeNetwork(delay_s=0.01)
+    alice, bob, carol = (network.player(n) for n in (1, 2, 3))
+    meet(alice, bob, carol)
+    for player in (alice, bob):
+        player.peers.set_addresses((player.address,), network.now)
+    talk(network, alice, bob, carol, seconds=1)
+    network.blocked |= {(alice.address, bob.address), (bob.address, alice.address)}
+    talk(network, alice, bob, carol, seconds=4)
+    assert isinstance(active_path(alice, bob), RelayedAddress)
+    network.blocked.clear()
+    talk(network, alice, bob, carol, seconds=3)
+    assert active_path(alice, bob) == bob.address
