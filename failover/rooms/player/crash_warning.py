@@ -2,7 +2,7 @@
 
 from typing import NoReturn
 
-from failover import Member, MemberPresence
+from failover import Member, MemberId, MemberPresence
 from failover.node.member_internals import MemberInternals
 from failover.rooms.player.notifier import Notifier
 from failover.rooms.protocol.view import RoomView
@@ -31,16 +31,19 @@ class CrashWarning:
         """How players turn on port mapping, if the start screen has a switch for it."""
         self._link: MemberPresence | None = None
         """The player whom the latest warning has named, until it is resolved."""
+        self._own_id: MemberId | None = None
 
     def advise_on_pause(self, internals: MemberInternals) -> str:
         """Return the advice for a pause that a warning has predicted, or ""."""
-        if self._link is None or internals.is_connected(self._link.id):
+        if self._link is None or self._link.id == self._own_id or internals.is_connected(self._link.id):
             return ""
         name = self._link.name
-        return f"The others could reach you only through {name}, who is gone. Ask {name} to reopen the game."
+        remedy = f"Ask {name} to check the connection, or to reopen the game."
+        return f"The others could reach you only through {name}, who has disconnected. {remedy}"
 
     async def keep_current(self, member: Member[RoomView]) -> NoReturn:
         """Update the attributes, and wake the program whenever they change."""
+        self._own_id = member.id
         internals = MemberInternals(member)
         poller = Poller(internals.tolerance_changed, POLL_S)
         exposed_s = 0.0

@@ -189,7 +189,18 @@ async def test_a_pause_names_the_only_link_once_that_player_is_gone(party, depar
     await trio.sleep(30)
     await getattr(ada, departure)()
     for laptop in (ben, cyn):
-        await laptop.until(lambda room: room.prompt and "Ask Ada to reopen the game." in room.prompt.text)
+        await laptop.until(lambda room: room.prompt and "only through Ada" in room.prompt.text)
+
+
+async def test_the_only_link_is_not_told_to_ask_herself(party):
+    ada, ben, cyn = await party.match()
+    party.air.blocked.add(frozenset((ben.transport.address, cyn.transport.address)))
+    await trio.sleep(30)
+    party.air.blocked.update(frozenset((ada.transport.address, each.transport.address)) for each in (ben, cyn))
+    await ben.until(lambda room: room.prompt and "only through Ada" in room.prompt.text)
+    await trio.sleep(10)
+    ada.seen()
+    assert "Ada" not in ada.room.prompt.text
 
 
 async def test_the_warning_gives_the_next_step_to_a_player_whose_router_could_help(party, router):
