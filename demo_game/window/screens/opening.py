@@ -2,14 +2,14 @@
 
 import failover
 from demo_game.client.error_text import sentence
-from demo_game.play.host_change_text import OFFLINE, WHY_WAIT, awaited_players
+from demo_game.play.host_change_text import OFFLINE, WHY_WAIT, awaited_players, list_names
 from demo_game.rules.palette import QUIET, SEATS
 from demo_game.table.table import Phase
 from demo_game.window.drawing import glyphs
 from demo_game.window.drawing.frame_context import FrameContext
 from demo_game.window.drawing.page import Box, Page
 from demo_game.window.drawing.shapes import ink
-from demo_game.window.screens.overlays import ContinueAloneCard
+from demo_game.window.screens.overlays import ContinueAloneCard, SplitCard
 from demo_game.window.screens.screen import Screen, ScreenContext
 
 
@@ -72,8 +72,11 @@ class OpeningScreen(Screen):
         return f"Waiting for {names} to reconnect."
 
     def _offer_choice(self, page: Page, box: Box) -> None:
-        y = page.paragraph(self._reason(page), Box(box.x, box.y, box.width, 54), 16.0)
         page.button("cancel", Box(box.x, box.bottom - 48, 250, 48), "Back to the menu")
+        if self._status.split:
+            self._offer_split(page, box)
+            return
+        y = page.paragraph(self._reason(page), Box(box.x, box.y, box.width, 54), 16.0)
         if "alone" not in self._status.offers:
             page.paragraph(self._status.outage.advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
             return
@@ -81,15 +84,25 @@ class OpeningScreen(Screen):
         page.paragraph(advice, Box(box.x, y + 8, box.width, 72), 16.0, QUIET)
         page.button("alone", Box(box.right - 250, box.bottom - 48, 250, 48), "Continue alone (C)")
 
+    def _offer_split(self, page: Page, box: Box) -> None:
+        names = page.truncated(list_names(self._status.others), 16.0, 330)
+        text = f"The game has split from {names}. To play together again, one side must give up its game."
+        page.paragraph(text, Box(box.x, box.y, box.width, 72), 16.0)
+        page.button("split", Box(box.x, box.bottom - 112, box.width, 48), "Options (J)", kind="main")
+        if "alone" in self._status.offers:
+            page.button("alone", Box(box.right - 250, box.bottom - 48, 250, 48), "Continue alone (C)")
+
     def act(self, name: str) -> None:
         if name == "cancel":
             self._context.leave_table(for_good=False)
         elif name == "alone" and "alone" in self._status.offers:
             self._context.open_overlay(ContinueAloneCard(self._context))
+        elif name == "split" and self._status.split:
+            self._context.open_overlay(SplitCard(self._context))
 
     def key(self, key: str) -> bool:
-        if key in ("escape", "c"):
-            self.act("cancel" if key == "escape" else "alone")
+        if action := {"escape": "cancel", "c": "alone", "j": "split"}.get(key):
+            self.act(action)
             return True
         return False
 

@@ -319,6 +319,10 @@ def shots() -> Iterator[Shot]:
         waiting = Played(Table(), is_known=False)
         waiting.host_changes.on_event(failover.QuorumLost(1, 1 + len(missing), missing), Table(), 0.0)
         yield name, at(OpeningScreen, waiting)
+    split = Played(Table(), is_known=False)
+    for event in (failover.QuorumLost(1, 2, ("Chloé",)), met(1, "Björn")):
+        split.host_changes.on_event(event, Table(), 0.0)
+    yield "opening-split", at(OpeningScreen, split)
     few = replace(
         lobby_table,
         seats=tuple(

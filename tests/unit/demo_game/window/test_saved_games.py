@@ -169,6 +169,20 @@ def test_loading_screen_names_the_missing_players_and_offers_to_continue_alone(d
     assert continued
 
 
+def test_loading_screen_offers_to_join_the_other_side_of_a_split(desk: Desk) -> None:
+    client: Any = Played(Table(), is_known=False)
+    client.rejoin = Mock()
+    desk.game.client = client
+    desk.game.show(OpeningScreen(desk.game))
+    met = failover.GenerationMet(bytes(32), bytes(16), 9, True, True, "Ada")
+    for event in (failover.QuorumLost(1, 3, ("Ben", "Cyn")), met):
+        client.host_changes.on_event(event, client.table, desk.now)
+    assert "split from Ada" in str(words_on(desk)) and "Waiting for" not in str(words_on(desk))
+    desk.keys("j")
+    desk.press("rejoin")
+    client.rejoin.assert_called_once()
+
+
 @pytest.mark.skipif(os.name == "nt", reason="Windows has no file modes")
 def test_other_users_cannot_read_the_relay_key(tmp_path):
     Saved(tmp_path).write("settings.json", {"relay_key": "secret"})
