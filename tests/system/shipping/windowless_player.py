@@ -11,16 +11,16 @@ import traceback
 from failover.ui import Launcher, terminal
 
 
-def record(*values):
+def record(*values, **options):
     with open("client.log", "a", encoding="utf-8") as file:
-        print(*values, file=file)
+        print(*values, file=file, **options)
 
 
 def host_game(game, **options):
     def record_new_prompt(events):
         nonlocal shown
-        shown = hosting.prompt  # another thread can change it between two readings
-        prompt = shown and shown.text
+        latest = hosting.prompt  # another thread can change it between two readings
+        prompt = latest and latest.text
         if prompt != shown:
             shown = prompt
             record("Prompt:", prompt)
