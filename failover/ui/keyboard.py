@@ -53,6 +53,8 @@ class Keyboard:
         self._unread: deque[str] = deque()
         """The lines that were typed while nothing was waiting for them."""
         self._has_ended = False
+        self._originals: list[tuple[object, str, object]] = []
+        """What the thread has replaced. It is restored once the program has read the thread's last line."""
         self._idle_receiver: Receiver | None = None
         self._ask_at: float | None = None
 
@@ -114,6 +116,7 @@ class Keyboard:
                 self._has_ended = False
 
     def _start_thread(self) -> None:
+        _assign(self._originals)
         stream = _open_input()
         readline = (self.shared or stream).readline
         plain_input = builtins.input
@@ -126,7 +129,7 @@ class Keyboard:
             (stream, "readline", lambda size=-1: self._next_line()),
             (stream, "close", lambda: None),  # `quit()` calls this, and would wait for the thread's read
         ]
-        originals = [(owner, name, getattr(owner, name, None)) for owner, name, _ in replacements]
+        self._originals = [(owner, name, getattr(owner, name, None)) for owner, name, _ in replacements]
         _assign(replacements)
 
         def read() -> str:
@@ -137,7 +140,6 @@ class Keyboard:
         def run() -> None:
             while line := read():
                 self._deliver(line)
-            _assign(originals)
             self._deliver("")
 
         self._thread = threading.Thread(target=run, name="failover keyboard", daemon=True)
@@ -146,6 +148,7 @@ class Keyboard:
     def _deliver(self, line: str) -> None:
         with self._lock:
             self._has_ended = not line
+            self._restore_if_drained()
             if line and self._readers:
                 self._readers.pop(0).append(line)
                 return
@@ -154,6 +157,10 @@ class Keyboard:
                 return
             receiver = self._receiver
         receiver(_cleaned(line))
+
+    def _restore_if_drained(self) -> None:
+        if self._has_ended and not self._unread:
+            _assign(self._originals)
 
     def _input(self, prompt: object) -> str:
         write(str(prompt), end="")
@@ -166,8 +173,12 @@ class Keyboard:
         answer: list[str] = []
         with self._lock:
             if self._unread:
-                return self._unread.popleft()
+                line = self._unread.popleft()
+                self._restore_if_drained()
+                return line
             self._readers.append(answer)
+        if self.shared is not None:  # `launch` leaves it turned off
+            self.shared.set_reading(True)
         try:
             while not answer and not self._has_ended:
                 time.sleep(POLL_S)  # on Windows, Ctrl+C cannot interrupt a wait for a lock

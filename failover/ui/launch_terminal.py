@@ -69,7 +69,7 @@ class TerminalScreens:
         self.asks_on_interrupt = self.is_interactive
         self._lobby_match = 0
         """The match of the latest lobby that has been introduced."""
-        if has_program and has_plain_input():
+        if has_program and has_plain_input() and keyboard.shared is None:
             with suppress(OSError):  # the stream has no descriptor
                 keyboard.shared = SharedInput(sys.stdin.fileno(), sys.stdin.encoding)
 

@@ -4,6 +4,7 @@ import io
 import os
 import subprocess
 import sys
+import threading
 from unittest.mock import Mock
 
 import pytest
@@ -11,6 +12,7 @@ import pytest
 from failover import ListedGame
 from failover.ui import terminal
 from failover.ui.keyboard import Keyboard
+from failover.ui.shared_input import SharedInput
 from tests.support.paths import ROOT
 from tests.support.waiting import DEADLINE_S
 from tests.system.support.program import Program
@@ -186,3 +188,27 @@ def test_the_program_can_read_the_input_after_the_game_and_quit_at_any_time():
         ada.expect(r"(?s)answer: 'please\\n'.*playing")
         ada.type("quit(7)")
         assert ada.wait(DEADLINE_S) == 7
+
+
+def test_a_line_from_before_the_end_of_the_input_waits_for_the_program(monkeypatch):
+    monkeypatch.setattr(sys, "stdin", io.StringIO("yes\n"))
+    plain_input = input
+    ended = threading.Event()
+    Keyboard().send_lines_to(lambda line: ended.set(), lambda: False)
+    assert ended.wait(DEADLINE_S)
+    assert input() == "yes"
+    assert input is plain_input
+
+
+def test_the_program_takes_the_input_back_from_a_launched_client(monkeypatch):
+    reader, writer = os.pipe()
+    monkeypatch.setattr(sys, "stdin", io.StringIO())
+    keyboard = Keyboard()
+    keyboard.shared = SharedInput(reader, "utf-8")
+    keyboard.shared.set_reading(False)
+    keyboard.send_lines_to(lambda line: None, lambda: False)
+    os.write(writer, b"yes\n")
+    os.close(writer)
+    assert input() == "yes"
+    keyboard._thread.join()
+    os.close(reader)
