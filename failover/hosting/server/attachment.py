@@ -224,12 +224,11 @@ class ServerHost(ABC):
         stops ticking, and call `save` before `end`, and before the loop pauses or the script exits.
         """
         self._check_process("save_if_due")
-        is_due = self._keeper.claim_frame(self._saves)
-        self._on_frame(is_due=is_due)
-        if is_due:
+        if self._keeper.claim_frame(self._saves):
             self.save(world)
         else:
             self._on_saved()
+        self._on_frame()
 
     def end(self, text: str = DEFAULT_ENDING, *, rematch: bool = False) -> Reply[None]:
         """End the game for good, after the saves so far. Without this call, a script that exits is started again.
@@ -259,7 +258,7 @@ class ServerHost(ABC):
     def _on_saved(self) -> None: ...
 
     @abstractmethod
-    def _on_frame(self, *, is_due: bool) -> None: ...
+    def _on_frame(self) -> None: ...
 
     @abstractmethod
     def _on_ended(self, end: messages.End, reply: Reply[None]) -> None: ...
@@ -315,7 +314,7 @@ class _DebuggingHost(ServerHost):
         if save := self._saves.take(time.monotonic()):
             self._saves.confirm(save.number)
 
-    def _on_frame(self, *, is_due: bool) -> None:
+    def _on_frame(self) -> None:
         pass
 
     def _give_up(self, problem: str, error: BaseException) -> None:
@@ -392,8 +391,8 @@ class _ChildHost(ServerHost):
     def _on_saved(self) -> None:
         self._crashes.record_save()
 
-    def _on_frame(self, *, is_due: bool) -> None:
-        self._crashes.record_frame(is_due=is_due)
+    def _on_frame(self) -> None:
+        self._crashes.record_frame()
 
     def _on_ended(self, end: messages.End, reply: Reply[None]) -> None:
         self._flush()

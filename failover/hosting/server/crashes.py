@@ -75,9 +75,9 @@ class CrashWatch:
         self._activities: WeakKeyDictionary[threading.Thread | asyncio.Task[Any], _Activity] = WeakKeyDictionary()
         self._early_threads: WeakSet[threading.Thread] | None = None
         self._loop: CodeType | None = None
-        """The function that a framework has called, and that has led to the latest save of a game loop."""
+        """The function that a framework calls to run the game loop, unless it has called `save` for a pause."""
         self._loop_error: tuple[Exception, float] | None = None
-        """What has ended that function, and when, unless a frame has followed or another check covers it."""
+        """The first exception to end it since the latest frame, and its time, unless another check covers it."""
         self._main_hook = sys.excepthook
         self._thread_hook = threading.excepthook
         self._unraisable_hook = sys.unraisablehook
@@ -96,17 +96,18 @@ class CrashWatch:
         self._activity_of(threading.current_thread()).saved_at.append(now)
         if task := _current_task():
             self._activity_of(task).saved_at.append(now)
+        if self._loop is not None and self._loop is _find_entry_point(sys._getframe()):
+            self._loop = None
 
-    def record_frame(self, *, is_due: bool) -> None:
-        """Record a call of `save_if_due`."""
+    def record_frame(self) -> None:
+        """Record a call of `save_if_due`, after `record_save`."""
         self._loop_error = None
-        if is_due:
-            self._loop = _find_entry_point(sys._getframe())
+        self._loop = _find_entry_point(sys._getframe())
 
     def check_loop(self) -> None:
         """Report a game loop whose exception a framework has caught. Any thread may call this regularly."""
         if (failure := self._loop_error) and time.monotonic() - failure[1] >= LOOP_STOPPED_S:
-            self._loop_error = None
+            self._loop = self._loop_error = None
             traceback.print_exception(failure[0])
             self._report(failure[0], _Activity(is_early=False))  # the framework may call it again, so only offer
 
@@ -166,7 +167,7 @@ class CrashWatch:
             if not activity.is_watched:
                 activity.is_watched = True
                 task.add_done_callback(self._on_task_done)
-        elif code is self._loop and not code.co_flags & CO_COROUTINE and isinstance(error, Exception):
+        elif code is self._loop and isinstance(error, Exception) and self._loop_error is None:
             self._loop_error = error, time.monotonic()
 
     def _on_task_done(self, task: asyncio.Task[Any]) -> None:

@@ -5,6 +5,7 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
@@ -78,26 +79,40 @@ def test_a_thread_that_crashes_is_reported(watch, reported, kind, expected):
     assert reported == expected
 
 
-@pytest.mark.parametrize("handler", ["the framework", "the framework, which repeats it", "the game", "a thread"])
-def test_a_loop_is_reported_once_its_error_has_left_the_game_and_stopped_it(watch, reported, monkeypatch, handler):
-    def step():
-        watch.record_frame(is_due=True)
+@pytest.mark.parametrize("catcher", ["framework", "game", "thread"])
+@pytest.mark.parametrize("sequel", ["nothing", "a frame", "the same error", "it saved for a pause"])
+def test_a_loop_is_reported_once_its_error_has_left_the_game_and_stopped_it(
+    watch, reported, monkeypatch, catcher, sequel
+):
+    def step(has_frame):
+        if has_frame:
+            watch.record_frame()
+        if "pause" in sequel:
+            watch.record_save()
         raise ValueError
 
-    def loop():
-        with suppress(ValueError if handler == "the game" else ()):
-            step()
+    def loop(has_frame=True):
+        with suppress(ValueError if catcher == "game" else ()):
+            step(has_frame)
 
-    monkeypatch.setattr(crashes, "LOOP_STOPPED_S", 0)
-    if handler == "a thread":
-        thread = threading.Thread(target=loop)
-        thread.start()
-        thread.join()
-    else:
-        with ThreadPoolExecutor() as framework:
-            framework.submit(loop)
-    if "repeats" in handler:
-        watch.record_frame(is_due=False)
+    clock = Mock(return_value=0.0)
+    monkeypatch.setattr(crashes, "time", Mock(monotonic=clock))
+    watch.record_connection(40_000)
+    with ThreadPoolExecutor() as framework:
+        if catcher == "thread":
+            thread = threading.Thread(target=loop)
+            thread.start()
+            thread.join()
+            reported.clear()  # the thread's own report
+        else:
+            framework.submit(loop).exception()
+        watch.check_loop()
+        assert reported == []
+        clock.return_value = crashes.LOOP_STOPPED_S
+        if sequel == "the same error":
+            framework.submit(loop, False).exception()
+    if sequel == "a frame":
+        watch.record_frame()
     watch.check_loop()
     watch.check_loop()
-    assert reported == [(0, False)] * (handler in ("the framework", "a thread"))
+    assert reported == [(0, False)] * (catcher == "framework" and sequel in ("nothing", "the same error"))
