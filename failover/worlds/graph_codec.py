@@ -49,7 +49,7 @@ _EXACT_CODECS = {"", "list", "dict", "tuple", "namedtuple", "OrderedDict", "defa
 
 INVALID_TEXT = (
     "a string in the world has an unpaired surrogate, as when JavaScript cuts an emoji in half; "
-    "the next host gets U+FFFD in its place"
+    "the next host gets its escape sequence in its place"
 )
 
 

@@ -72,7 +72,7 @@ class Catalog:
         self.namesakes: dict[str, list[str]] = {}
         """The stored names that differ only in their modules."""
         self.on_invalid_text: Callable[[], None] | None = None
-        """If this is set, an unpaired surrogate is stored as U+FFFD and reported here, instead of refused."""
+        """If this is set, an unpaired surrogate is stored escaped and reported here, instead of refused."""
         self.unhashed: set[int] = set()
         """The `id` of `frozendict` and of each sentinel that needs no entry. No digest covers them, so that a
         game has the same shape on Python 3.14 and 3.15, and under failover 0.7.0."""

@@ -94,7 +94,7 @@ def write(
     except UnicodeEncodeError:
         if catalog.on_invalid_text is None:
             raise
-        values[:] = [_well_formed(each) if type(each) is str else each for each in values]
+        values[:] = [_escape_surrogates(each) if type(each) is str else each for each in values]
         data = encode_tables(tables)
         catalog.on_invalid_text()
     if writer.error is not None:
@@ -107,9 +107,9 @@ def write(
     return Written(data, Numbering(dict(writer.codes), numbers), delicate, writer.examples, seen)
 
 
-def _well_formed(text: str) -> str:
-    """Replace each unpaired surrogate with U+FFFD."""
-    return text.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")
+def _escape_surrogates(text: str) -> str:
+    """Unlike a replacement character, this keeps different keys apart."""
+    return text.encode(errors="backslashreplace").decode()
 
 
 def _append_rows(

@@ -267,13 +267,13 @@ def test_a_random_global_that_only_starts_the_state_is_not(monkeypatch, caplog):
 
 
 @pytest.mark.parametrize("is_static", [False, True])
-def test_a_server_saves_half_of_an_emoji_as_a_replacement_character(monkeypatch, caplog, is_static):
+def test_a_server_saves_half_of_an_emoji_as_an_escape_sequence(monkeypatch, caplog, is_static):
     model = module_of(monkeypatch, "class Chat: pass")
     server = OwnServer(model, *[static(model.Chat, "lines")] * is_static)
     chat = model.Chat()
-    chat.lines = {"\udc00": "gg \U0001f600\ud83d"}
+    chat.lines = {chr(0xDC00): "gg \U0001f600\ud83d", chr(0xDC01): ""}
     server.play(lambda world: world.append(chat))
     server.play(lambda world: world.append(2**70))
     [loaded, number] = server.live.restore(server.data)
-    assert (loaded.lines, number) == ({"\ufffd": "gg \U0001f600\ufffd"}, 2**70)
+    assert (loaded.lines, number) == ({"\\udc00": "gg \U0001f600\\ud83d", "\\udc01": ""}, 2**70)
     assert ["unpaired surrogate" in each for each in caplog.messages] == [True]
