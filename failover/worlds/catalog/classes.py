@@ -119,12 +119,6 @@ def fields_of(cls: type) -> dict[str, Field]:
     return {name: _foreign_field(each) for name, each in declared.items()}
 
 
-def private_fields_of(cls: type) -> dict[str, Field]:
-    """Return the private attributes of a pydantic model, or nothing for another class."""
-    declared = class_attribute(cls, "__private_attributes__")
-    return {} if declared is MISSING else {name: _foreign_field(each) for name, each in declared.items()}
-
-
 def _foreign_field(declared: Any) -> Field:
     if type(declared.default) in _SAFE_FACTORIES and not declared.default:  # pydantic copies a default of []
         return Field(default_factory=type(declared.default))

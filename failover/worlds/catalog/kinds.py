@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from failover.worlds.annotated.shapes import Mismatch
 from failover.worlds.catalog import classes, libraries
-from failover.worlds.catalog.private_attributes import SLOT, PrivateAttributes
+from failover.worlds.catalog.private_attributes import SLOT, PrivateAttributes, declared_in
 from failover.worlds.catalog.type_codecs import TypeCodec
 from failover.worlds.declarations import Transient
 from failover.worlds.format import ATOMS, FormName
@@ -62,7 +62,7 @@ class Kind:
             self.dict_of = descriptor.__get__
         if self.base is tuple:
             self.tuple_fields = getattr(self.cls, "_fields", ())
-        if classes.private_fields_of(self.cls) and not self.is_transient(SLOT):
+        if declared_in(self.cls) and not self.is_transient(SLOT):
             self.private = PrivateAttributes(self.cls, self.is_transient)
         if self.slots or self.dict_of:
             declared = classes.declared_attributes(self.cls)
@@ -135,7 +135,7 @@ class Kind:
 
     def is_private(self, name: str) -> bool:
         """Return whether this is one of the `PrivateAttributes`."""
-        return self.private is not None and name in self.private.fields
+        return self.private is not None and name in self.private.defaults
 
     @cached_property
     def _transient_names(self) -> set[str]:
@@ -152,7 +152,7 @@ class Kind:
     def needs_placeholder(self, name: str) -> bool:
         """Return whether a transient attribute is loaded as None, rather than left to the class."""
         if self.private and self.is_private(name):
-            return self.private.fields[name].safe_default is None
+            return self.private.defaults[name] is None
         return not classes.has_default(self.cls, name) and not classes.is_dunder(name)
 
     def hides_method(self, name: str) -> bool:

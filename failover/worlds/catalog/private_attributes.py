@@ -3,7 +3,10 @@
 That dict is stored like the value of any other slot. Everything else treats its items as attributes.
 """
 
+import sys
 from collections.abc import Callable
+from copy import deepcopy
+from functools import partial
 from typing import Any
 
 from failover.worlds.catalog import classes
@@ -12,15 +15,13 @@ SLOT = "__pydantic_private__"
 
 
 class PrivateAttributes:
-    """Belongs to a class that declares at least one. No method runs any of that class's code."""
+    """Belongs to a class that declares at least one."""
 
     def __init__(self, cls: type, is_transient: Callable[[str], bool]) -> None:
-        self.fields = classes.private_fields_of(cls)
+        self.defaults = {name: _default_of(each) for name, each in declared_in(cls).items()}
+        """What returns each attribute's default, or None if there is none, or only the game's code can tell."""
         self._slot = classes.class_attribute(cls, SLOT)
-        self._transient = set(filter(is_transient, self.fields))
-        computed = [name for name, each in self.fields.items() if each.default_factory is not classes.MISSING]
-        self.required = [name for name in computed if not (self.fields[name].safe_default or is_transient(name))]
-        """Those that every new instance has, but whose default only the game's code can supply."""
+        self._transient = set(filter(is_transient, self.defaults))
 
     def unpack(self, attributes: dict[str, Any]) -> None:
         """Replace the slot among an instance's attributes with the items of its dict."""
@@ -47,9 +48,20 @@ class PrivateAttributes:
     def complete(self, value: Any) -> None:
         """Give a loaded instance the attributes that are transient, or that its class has gained."""
         held = self.dict_of(value)
-        for name, declared in self.fields.items():
-            if name in self._transient or name not in held:
-                if default := declared.safe_default:
-                    held[name] = default()
-                elif name in self._transient:
-                    held[name] = None
+        for name, default in self.defaults.items():
+            if name in self._transient:
+                held[name] = default() if default else None
+            elif default and name not in held:
+                held[name] = default()
+
+
+def declared_in(cls: type) -> dict[str, Any]:
+    """Return pydantic's description of each private attribute, or nothing for another kind of class."""
+    declared = classes.class_attribute(cls, "__private_attributes__")
+    return declared if type(declared) is dict else {}
+
+
+def _default_of(declared: Any) -> Callable[[], Any] | None:
+    if declared.default is sys.modules["pydantic_core"].PydanticUndefined:
+        return classes.Field(default_factory=declared.default_factory).safe_default
+    return partial(deepcopy, declared.default)

@@ -116,8 +116,6 @@ def resolve_untrusted(catalog: Catalog, data: bytes, resolver: Resolver | None =
     elif sprites.is_plain_ordered_group(kind, stored):
         form.convert = sprites.convert_order
     form.names = tuple(name for name in names if name not in kind.tuple_fields)
-    if kind.private:
-        form.lacking += kind.private.required
     form.discarded = {at: name for at, name in enumerate(form.stored) if kind.is_transient(name)}
     form.is_verbatim = form.names == form.stored and not form.defaults
     for entry in kind.rebuilds:

@@ -4,7 +4,7 @@ from importlib.util import find_spec
 
 import pytest
 
-from failover import UsageError, WrongVersion
+from failover import UsageError
 from failover.hosting.save_queue import SaveQueue
 from failover.hosting.world import Keeper
 from failover.rooms import LocalRoom, static, transient
@@ -51,12 +51,12 @@ def loaded(sealed, *entries, migrate=None):
 def test_a_new_attribute_gets_its_default(model_with, before):
     old = model_with(before)
     sealed = saved(old.Seat(), old)
-    seat = loaded(sealed, model_with("_old: int = 1; _lies: int = 0; _hand: list = []"))
+    seat = loaded(sealed, model_with("_old: int = 1; _lies: int = 0; _hand: list = [(0, 1)]"))
     seat._lies += 1
-    assert (seat._old, seat._lies, seat._hand) == (1, 1, [])
+    assert (seat._old, seat._lies, seat._hand) == (1, 1, [(0, 1)])
 
 
-def test_a_new_attribute_with_a_computed_default_needs_a_migration(model_with):
+def test_a_new_attribute_with_a_computed_default_is_left_to_a_migration(model_with):
     def migrate(seat, version):
         seat._hand = [3]
         return seat
@@ -64,8 +64,7 @@ def test_a_new_attribute_with_a_computed_default_needs_a_migration(model_with):
     old = model_with("")
     sealed = saved(old.Seat(), old)
     new = model_with("_hand: list = PrivateAttr(default_factory=deal)")
-    with pytest.raises(WrongVersion, match=r"lacks Seat\._hand"):
-        loaded(sealed, new)
+    assert not hasattr(loaded(sealed, new), "_hand")
     assert loaded(sealed, new, migrate=migrate)._hand == [3]
 
 
