@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+import sysconfig
 
 import pytest
 
@@ -25,6 +26,8 @@ USES_PROC = rb"/proc\b|psutil\.|import .*command_supervisor|file_system_name"
 def test_the_portable_tests_pass_with_proc_hidden(require, monkeypatch, folders, pattern):
     require(sys.platform == "linux" and os.geteuid() == 0, "hiding /proc needs root on Linux")
     monkeypatch.setenv("CI", "false")  # as in the macOS job, a test may skip itself if a requirement is missing
+    # A relocatable Python finds its libraries through $ORIGIN, which the loader reads from /proc.
+    monkeypatch.setenv("LD_LIBRARY_PATH", sysconfig.get_config_var("LIBDIR"), prepend=os.pathsep)
     portable = sorted(path for folder in folders for path in (ROOT / folder).rglob("test_*.py"))
     files = [path for path in portable if re.search(pattern, path.read_bytes())]
     quick = ("-m", "not long", "--hypothesis-profile=quick", "-p", "no:cacheprovider")

@@ -95,7 +95,7 @@ def widen(
 
 
 @pytest.mark.slow
-def test_a_function_for_any_view_accepts_a_member_or_a_room_with_a_specific_view(tmp_path):
+def test_mypy_lets_a_function_for_any_view_take_a_member_or_a_room_with_a_specific_view(tmp_path):
     """Type checkers infer the variance from a class's members, so a new attribute could change it."""
     game = tmp_path / "game.py"
     game.write_text(COVARIANCE, encoding="utf-8")
