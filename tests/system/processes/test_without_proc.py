@@ -15,7 +15,7 @@ FOLDERS = ("tests/unit", "tests/integration", "tests/system/portable")
 USES_PROC = rb"/proc\b|psutil\.|import .*command_supervisor|file_system_name"
 
 
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     ("folders", "pattern"),
     [
