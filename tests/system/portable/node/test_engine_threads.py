@@ -174,7 +174,7 @@ async def test_an_exception_in_the_heartbeat_thread_reaches_the_main_loop():
     def step_if_blocked(*_):
         raise AssertionError("an index went backwards")
 
-    loop = SimpleNamespace(engine=SimpleNamespace(step_if_blocked=step_if_blocked), clock=float)
+    loop = SimpleNamespace(engine=SimpleNamespace(step_if_blocked=step_if_blocked, on_blocked=None), clock=float)
     send, receive = trio.open_memory_channel(1)
     thread = HeartbeatThread(loop, 0.001, 1.0, lambda error: send.send_nowait((error, threading.get_ident())))
     with trio.fail_after(DEADLINE_S):
