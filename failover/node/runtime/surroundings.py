@@ -97,8 +97,8 @@ class Surroundings:
     """The wall clock, in seconds since 1970. It is used for times that are compared across restarts or between
     computers.
     """
-    rng: Callable[[], float] = random.SystemRandom().random
-    """The RNG for randomized timeouts. It returns a float in [0, 1). The game may have seeded the global one."""
+    rng: Callable[[], float] = random.random
+    """The RNG for randomized timeouts. It returns a float in [0, 1)."""
     entropy: Entropy = os.urandom
     """The source of secure random bytes for keys and ids."""
     open_writer: OpenWriter = writer_for
